@@ -6,6 +6,8 @@ of the values that servers already hold.
 
 pytest would rewrite the assertions of all our modules, since we have a plugin. That takes seconds in each
 fresh environment. The modules that pytest loads itself, or sees before this one, say PYTEST_DONT_REWRITE.
+
+The time of each import is recorded as warm-up, so that it does not count for the command that needs it.
 """
 
 from __future__ import annotations
@@ -13,11 +15,21 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
-from importlib.machinery import ModuleSpec, PathFinder
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from types import ModuleType
+
+from pyredis_cluster.warm_up import warming_up
 
 _WITH_REDIS_PY = "pyredis_cluster.testing.clients"
 """This package is imported again, so that clients raise the errors of the redis-py that the test now has."""
+
+
+class _WarmUpLoader(SourceFileLoader):
+    """Loads a module as usual, and records the time as warm-up."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        with warming_up():
+            super().exec_module(module)
 
 
 class OwnModules:
@@ -34,7 +46,13 @@ class OwnModules:
             return None
         if target is None and (module := self._imported(fullname)) is not None:
             return ModuleSpec(fullname, self, loader_state=module)  # type: ignore[arg-type]  # no `Loader`
-        return PathFinder.find_spec(fullname, path) if path is not None else None
+        if path is None:
+            return None
+        with warming_up():
+            spec = PathFinder.find_spec(fullname, path)
+        if spec is not None and type(spec.loader) is SourceFileLoader:
+            spec.loader = _WarmUpLoader(fullname, spec.loader.path)
+        return spec
 
     def _imported(self, fullname: str) -> ModuleType | None:
         if fullname.startswith(_WITH_REDIS_PY):

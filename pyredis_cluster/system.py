@@ -15,6 +15,7 @@ class Clock(Protocol):
     """The clocks of a server: one for dates, and one for durations.
 
     If the object also has a method `data_unix_ns`, expiry, stream ids and TIME follow that one.
+    A clock whose durations are real time also has `without_warm_up`, which is `WarmUp.subtract_from`.
     """
 
     def unix_ns(self) -> int:

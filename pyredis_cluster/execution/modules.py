@@ -21,6 +21,7 @@ from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleLoa
 from pyredis_cluster.module_finder import file_name, optional_modules
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.version import Version, has, is_valkey
+from pyredis_cluster.warm_up import warming_up
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -213,6 +214,7 @@ class _Table(Mapping[bytes, Command]):
         self._names = dict.fromkeys(module.names_in(of))
 
     @cached_property
+    @warming_up()
     def _commands(self) -> Mapping[bytes, Command]:
         groups = [each for each in self._module.declarations() if isinstance(each, Group)]
         return commands_as_of(with_additions({}, groups, self._version), self._version)

@@ -155,6 +155,8 @@ class ServerState:
         self.now_ms = 0
         """The time for timeouts and statistics. `keyspace.now_ms` is the time of the data."""
         self.monotonic_ns = clock.monotonic_ns
+        self.without_warm_up: Callable[[int], int] = getattr(clock, "without_warm_up", lambda ns: ns)
+        """Subtracts our own one-time work from the nanoseconds of a command that has just ended."""
         self.random = random
         """The generator for commands, and for the evictions that they cause."""
         self.background_random = background_random or random
@@ -556,9 +558,7 @@ class ServerState:
                 self.client_eviction.check(sessions)
 
     def account(self, session: Session, entry: Entry, argv: list[bytes], elapsed_ns: int) -> None:
-        """Count a call of a command, which took `elapsed_ns` (a negative value counts as 0)."""
-        if elapsed_ns < 0:
-            elapsed_ns = 0
+        """Count a call of a command, which took `elapsed_ns`."""
         entry.calls += 1
         blocked = session.blocked
         if blocked is not None and blocked.places:

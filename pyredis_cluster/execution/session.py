@@ -38,6 +38,7 @@ from pyredis_cluster.protocol.reply import (
     Status,
     encode_into,
 )
+from pyredis_cluster.warm_up import NOTICEABLE_NS
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.connection import Connection
@@ -126,7 +127,10 @@ class Session(Client):
                 server.settle_request(self.call.db, argv)
             self.commands += 1
             finished_ns = unix_ns()
-            server.account(self, entry, argv, finished_ns - started_ns)
+            elapsed_ns = finished_ns - started_ns
+            if elapsed_ns < 0 or elapsed_ns >= NOTICEABLE_NS:
+                elapsed_ns = server.without_warm_up(max(elapsed_ns, 0))
+            server.account(self, entry, argv, elapsed_ns)
             started_ns = finished_ns
             if output_bytes > OUTPUT_PAUSE_BYTES:
                 self.output_paused(argv, reply)

@@ -11,6 +11,8 @@ from functools import cache
 from importlib import import_module
 from typing import Any, Final, Generic, Literal, TypeVar
 
+from pyredis_cluster.warm_up import warming_up
+
 _Key = TypeVar("_Key", bound=Hashable)
 Metric = Literal["L2", "IP", "unit IP"]
 """The squared distance; 1 minus the dot product; and the latter, kept between 0 and 2."""
@@ -23,6 +25,7 @@ _UNDERFLOW: Final = 1e-15
 
 
 @cache
+@warming_up()
 def installed_numpy() -> Any:
     """The module numpy, or None."""
     try:

@@ -30,6 +30,7 @@ from pyredis_cluster.scripting.interpreter import Interpreter, Limits
 from pyredis_cluster.scripting.random import Rand48
 from pyredis_cluster.scripting.strand import PAUSED, Strand
 from pyredis_cluster.version import has
+from pyredis_cluster.warm_up import warming_up
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.call import Call
@@ -112,6 +113,7 @@ class Engine:
         self.run: ScriptRun | None = None
         """The script or function that is running or paused."""
 
+    @warming_up()
     def new_interpreter(self, extension: str) -> Interpreter:
         """Create a Lua interpreter whose scripts run commands on this server.
 

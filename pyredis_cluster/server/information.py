@@ -8,6 +8,7 @@ from functools import cache
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.server.process import monotonic_clock
+from pyredis_cluster.warm_up import warming_up
 
 if sys.platform != "win32":
     import resource
@@ -59,6 +60,7 @@ def information(server: Server) -> dict[str, str]:
 
 
 @cache
+@warming_up()
 def _platform() -> dict[str, str]:
     """The INFO fields that never change."""
     import platform  # imported late, because it is slow and not needed to start

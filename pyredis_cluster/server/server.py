@@ -17,6 +17,7 @@ from pyredis_cluster.execution.declarations.versions import with_additions
 from pyredis_cluster.execution.monitoring.metrics import SAMPLE_INTERVAL_MS
 from pyredis_cluster.execution.server_state import ServerState
 from pyredis_cluster.execution.table import RenameError
+from pyredis_cluster.interpreter.real_time import perf_counter_ns
 from pyredis_cluster.server.active_expiry import ActiveExpiry
 from pyredis_cluster.server.aof.append_only import AppendOnlyFile
 from pyredis_cluster.server.clients.clients import Clients, describe
@@ -49,6 +50,7 @@ from pyredis_cluster.server.tls.tls import Tls
 from pyredis_cluster.server.unsupported import check_supported
 from pyredis_cluster.server.users import load_users
 from pyredis_cluster.version import DEFAULT, has
+from pyredis_cluster.warm_up import WARM_UP
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -106,6 +108,7 @@ class Server:
         self.loop = loop
         self.config = config
         clock = clock or SystemClock()
+        WARM_UP.clock_ns = perf_counter_ns
         self.log = log or Log(clock, write_nowhere)
         self._secret_random = command_random or random_source or random.SystemRandom()
         random_source = random_source or random.Random()

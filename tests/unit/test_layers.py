@@ -224,8 +224,9 @@ def test_only_the_shell_and_the_command_line_touch_the_outside_world(imports: li
     # These modules only convert dates. They read no clock.
     with_dates = (ROOT / "modules/search/pipeline/dates.py", ROOT / "execution/tokens/formats.py")
     pure = [each for each in pure if each.importer not in with_dates]
-    # This one only needs `sys.modules`.
-    pure = [each for each in pure if (each.importer, each.module) != (ROOT / "own_modules.py", "sys")]
+    # These only need `sys.modules`.
+    with_modules = (ROOT / "own_modules.py", ROOT / "warm_up.py")
+    pure = [each for each in pure if not (each.importer in with_modules and each.module == "sys")]
     # These only ask for the size of the thread's stack, and switch its locale.
     pure = [each for each in pure if each.importer not in (ROOT / "thread_stack.py", ROOT / "c_locale.py")]
     assert [str(each) for each in pure if each.module.partition(".")[0] in IMPURE] == []

@@ -26,6 +26,7 @@ from pyredis_cluster.protocol.glob import Matcher, slot_of_pattern
 from pyredis_cluster.protocol.reply import Reply
 from pyredis_cluster.protocol.slot_ranges import slot_number
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
+from pyredis_cluster.warm_up import warming_up
 
 _CURSOR = re.compile(rb"([^-]*)-([^-]*)-\+?([0-9]{1,20})")
 _MOST_CALLS_PER_SLOT = 32
@@ -137,6 +138,7 @@ def _parse_options(words: list[bytes]) -> _Options:
 
 
 @cache
+@warming_up()
 def _tags() -> dict[int, bytes]:
     """Map each slot to the shortest alphanumeric hash tag that hashes to it. Valkey uses the same tags."""
     alphabet = (digits + ascii_letters).encode()

@@ -31,6 +31,7 @@ from pyredis_cluster.protocol.errors import (
 )
 from pyredis_cluster.protocol.numbers import integer
 from pyredis_cluster.protocol.reply import NO_REPLY, OK, Reply
+from pyredis_cluster.warm_up import warming_up
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.declarations.command import Command, CommandFlag
@@ -63,10 +64,11 @@ _NOT_SHOWN = "NOSCRIPT No matching script."
 def scripting_of(server: ServerState) -> Scripting:
     """The scripts, functions and script engine of a server, created on first use."""
     if server.scripting is None:
-        # Imported only when needed, so that a server starts faster.
-        from pyredis_cluster.scripting.scripting import Scripting
+        with warming_up():
+            # Imported only when needed, so that a server starts faster.
+            from pyredis_cluster.scripting.scripting import Scripting
 
-        server.scripting = Scripting(server)
+            server.scripting = Scripting(server)
     return server.scripting  # type: ignore[return-value]
 
 

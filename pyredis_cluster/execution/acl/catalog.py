@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from pyredis_cluster.execution.acl.errors import UnknownNameError
 from pyredis_cluster.execution.declarations.command import Category, Command, category_names, find_command
 from pyredis_cluster.version import DEFAULT, Version, has
+from pyredis_cluster.warm_up import warming_up
 
 ALL: Final = -1
 """All commands, including those that the server does not have yet."""
@@ -71,6 +72,7 @@ class Catalog:
     # The tables are built at their first use, since most servers have no ACL rule that needs them.
 
     @cached_property
+    @warming_up()
     def _categories(self) -> dict[bytes, list[bytes]]:
         """The categories of all commands and subcommands, by name."""
         found: dict[bytes, list[bytes]] = {}
@@ -86,6 +88,7 @@ class Catalog:
         return found
 
     @cached_property
+    @warming_up()
     def category_names(self) -> list[bytes]:
         """The names of all categories in Redis's order, those of modules last."""
         of_modules = [name for each in self._declared.values() for name in each.module_categories]
@@ -96,6 +99,7 @@ class Catalog:
         return {name: 1 << place for place, name in enumerate(self._categories)}
 
     @cached_property
+    @warming_up()
     def _commands(self) -> dict[bytes, NamedCommand]:
         containers = _containers(self._categories)
         return {name: self._named(name, name in containers) for name in self._categories}

@@ -26,6 +26,7 @@ from pyredis_cluster.execution.table import Entry
 from pyredis_cluster.protocol.errors import c_string
 from pyredis_cluster.protocol.reply import Reply, SetReply
 from pyredis_cluster.protocol.words import UnbalancedQuotes, split_words
+from pyredis_cluster.warm_up import import_late
 
 DEFAULT_USER: Final = b"default"
 OWN_PASSWORD: Final = b"not-for-the-application"
@@ -121,8 +122,7 @@ class User:
 
     def accepts(self, password: bytes) -> bool:
         """Whether the user can log in with this password."""
-        import hmac
-
+        hmac = import_late("hmac")
         if not self.is_enabled:
             return False
         given = _hashed(password)
@@ -307,9 +307,8 @@ def _details(selector: Selector, catalog: Catalog) -> dict[bytes, Reply]:
 
 
 def _hashed(password: bytes) -> bytes:
-    from hashlib import sha256
-
-    return sha256(password).hexdigest().encode()
+    digest: str = import_late("hashlib").sha256(password).hexdigest()
+    return digest.encode()
 
 
 def merge_selectors(words: Sequence[bytes]) -> list[bytes]:

@@ -62,7 +62,8 @@ class LaterReply:
 
     def _count_time(self, measurement: Measurement, argv: list[bytes]) -> int:
         server = self._server
-        elapsed_ns = measurement.finish(server.monotonic_ns())
+        elapsed_ns = server.without_warm_up(max(server.monotonic_ns() - measurement.started_ns, 0))
+        measurement.finish(elapsed_ns)
         if elapsed_ns >= server.slow_ns:
             server.note_slow(self.session, argv, elapsed_ns)
         return elapsed_ns

@@ -6,6 +6,8 @@ from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, overload
 
+from pyredis_cluster.warm_up import import_late
+
 if TYPE_CHECKING:
     from _typeshed import SupportsAllComparisons
 
@@ -81,9 +83,7 @@ def ordered(entries: Iterable[Entry]) -> Order[Entry]:
     order: Order[Entry] = PlainOrder(sorted(entries))
     if len(order) > PLAIN_MAX:
         # Imported only here, because most servers never have so many entries.
-        from sortedcontainers import SortedList
-
-        order = SortedList(order)
+        order = import_late("sortedcontainers").SortedList(order)
     return order
 
 

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import cache
 
 from pyredis_cluster.persistence.rdb.opcodes import CHECKSUM_POLYNOMIAL
+from pyredis_cluster.warm_up import warming_up
 
 
 def crc64(data: bytes | bytearray | memoryview, crc: int = 0) -> int:
@@ -22,6 +23,7 @@ def crc64(data: bytes | bytearray | memoryview, crc: int = 0) -> int:
 
 
 @cache
+@warming_up()
 def _function() -> Callable[..., int]:
     """Make the checksum function at its first use, because that takes milliseconds."""
     import crcmod

@@ -19,6 +19,7 @@ from functools import cache
 from typing import NamedTuple
 
 from pyredis_cluster.thread_stack import CurrentStack
+from pyredis_cluster.warm_up import warming_up
 
 MIN_BYTES = 21
 """Shorter strings are never compressed."""
@@ -42,6 +43,7 @@ class _Library(NamedTuple):
 
 
 @cache
+@warming_up()
 def _library() -> _Library | None:
     """liblzf, if it is installed. It is imported at first use, so that a server starts faster."""
     try:

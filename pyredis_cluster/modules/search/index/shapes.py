@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from importlib import import_module
 from typing import Any, Final
+
+from pyredis_cluster.warm_up import import_late
 
 Shape = Any
 RELATIONS: Final = (b"WITHIN", b"CONTAINS", b"INTERSECTS", b"DISJOINT")
@@ -12,7 +13,7 @@ RELATIONS: Final = (b"WITHIN", b"CONTAINS", b"INTERSECTS", b"DISJOINT")
 
 def shape_of(text: bytes) -> Shape:
     """The point or polygon in a well-known text. Raises ValueError."""
-    shapely = import_module("shapely")
+    shapely = import_late("shapely")
     shape = shapely.from_wkt(text.decode("latin-1"), on_invalid="ignore")
     if shape is None or shape.geom_type not in ("Point", "Polygon"):
         raise ValueError("unknown geometry type")

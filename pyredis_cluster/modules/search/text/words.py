@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import lru_cache
-from importlib import import_module
 from typing import Final
+
+from pyredis_cluster.warm_up import import_late
 
 STEM, SOUND, SYNONYM = b"+", b"<", b"~"
 """The first byte of the terms for a stem, a sound, and a group of synonyms. No word begins with these."""
@@ -58,9 +59,8 @@ def stem_of(word: bytes, language: str) -> bytes:
 
 @lru_cache(maxsize=_CACHED)
 def _stem(word: bytes, language: str) -> bytes:
-    import snowballstemmer
-
-    stem: str = snowballstemmer.stemmer(language).stemWord(word.decode("utf-8", "surrogateescape"))
+    stemmer = import_late("snowballstemmer").stemmer(language)
+    stem: str = stemmer.stemWord(word.decode("utf-8", "surrogateescape"))
     return stem.encode("utf-8", "surrogateescape")
 
 
@@ -68,5 +68,5 @@ def sound_of(word: bytes) -> bytes:
     """The term for how a word sounds, by Double Metaphone; empty if it has none. Needs `metaphone`."""
     if not _FEWEST_FOR_SOUND <= len(word) <= _LONGEST_CACHED:
         return b""
-    code: str = import_module("metaphone").doublemetaphone(word.decode("utf-8", "ignore"))[0]
+    code: str = import_late("metaphone").doublemetaphone(word.decode("utf-8", "ignore"))[0]
     return SOUND + code[:4].encode() if code else b""
