@@ -69,6 +69,8 @@ class Checker:
         self._checks_cluster_rules = for_cluster or profile is None
         self._recent_callers: dict[tuple[str, ...], tuple[int, Caller]] = {}
         """By client address and command: how often it broke a service's rule in this test, and its caller."""
+        self._recent_violations: dict[tuple[str, ...], tuple[int, Caller]] = {}
+        """By rule, command and key patterns: the number of violations in this test, and the last caller."""
         self._locate = locate
         self._requested_scripts: set[bytes] = set()
         """The SHA-1 digests that clients have passed to EVALSHA or SCRIPT EXISTS."""
@@ -92,6 +94,7 @@ class Checker:
         self._findings.merge(self._findings_for_missed_shards())
         self._shard_coverage = {}
         self._recent_callers = {}
+        self._recent_violations = {}
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
 
@@ -228,9 +231,12 @@ class Checker:
     ) -> None:
         """Count a violation in its finding. `caller` is None if it has not been looked up yet."""
         keys = pick_one_key_per_slot(violation.keys)
-        shapes = sorted(set(map(shape_of, keys)))
+        rule, command = violation.rule.name, command_text(violation.command)
         findings = self._select_findings(session, violation)
-        finding = findings.group(violation.rule.name, command_text(violation.command), shapes)
+        shapes = findings.limit_shapes(rule, command, sorted(set(map(shape_of, keys))))
+        if caller is None:
+            caller = self._find_caller_sometimes(session, (rule, command, *shapes))
+        finding = findings.group(rule, command, shapes, caller.function)
         if not finding.count:
             finding.example = request_text(*violation.requests)
             finding.slots = slots_by_key(keys)
@@ -238,24 +244,22 @@ class Checker:
             finding.advice = violation.rule.advice
             finding.source = violation.rule.source
         finding.count += 1
-        if caller is None and self._needs_caller(finding):
-            caller = self._find_caller(session)
-        if caller is not None:
-            test = caller.test if self._locate else self._test
-            add_caller(finding, caller, test)
+        add_caller(finding, caller, caller.test if self._locate else self._test)
 
-    def _needs_caller(self, finding: Finding) -> bool:
-        """Return whether to look up the caller of a finding's latest request.
+    def _find_caller_sometimes(self, session: Session, subject: tuple[str, ...]) -> Caller:
+        """Return the caller of a request. `subject` is the broken rule, the command and the key patterns.
 
-        The lookup is slow. After the first few requests of a finding, it is therefore done only once in each
-        test, and whenever the count doubles.
+        The lookup is slow. After the first few such requests of a test, it is therefore done only whenever
+        their number doubles. In between, the last result is reused.
         """
-        if self._locate is not None:  # Only the other process knows which test is running.
-            return True
-        if self._test and finding.tests[-1:] != [self._test]:  # This is the first time in this test.
-            return True
-        is_power_of_two = finding.count.bit_count() == 1
-        return finding.count < _MAX_CALLER_LOOKUPS or is_power_of_two
+        count, caller = self._recent_violations.get(subject, (0, UNKNOWN))
+        count += 1
+        is_power_of_two = count.bit_count() == 1
+        # If the tests run in another process, only that process knows when the next one begins.
+        if count < _MAX_CALLER_LOOKUPS or is_power_of_two or self._locate is not None:
+            caller = self._find_caller(session)
+        self._recent_violations[subject] = count, caller
+        return caller
 
     def _select_findings(self, session: Session, violation: violations.Violation) -> Findings:
         """Return the collection of findings in which to count a violation.
@@ -286,7 +290,7 @@ class Checker:
         findings.merge(
             [*self._findings, *self._findings_for_missed_shards(), *self._slot_distribution.hot_slots()]
         )
-        return Report(findings.join_by_line(), self._request_count, self._allowed_count)
+        return Report.from_parts(list(findings), self._request_count, self._allowed_count)
 
     def export(self) -> dict[str, Any]:
         """Return the findings and counts as built-in types, for `merge` in another process."""

@@ -1,7 +1,8 @@
 """Collects the violations of the cluster check into findings.
 
 Violations of one rule form one finding if they come from the same line of code, or have the same command and
-key patterns.
+key patterns. Until the report, the requests of each function are kept apart, so that a baseline can hide some
+of a finding's functions together with their examples.
 """
 
 from __future__ import annotations
@@ -109,49 +110,66 @@ def slots_by_key(keys: Sequence[bytes]) -> dict[str, int]:
 
 
 class Findings:
-    """A collection with one `Finding` for each combination of rule, command and key patterns."""
+    """A collection with one `Finding` for each combination of rule, command, key patterns and function."""
 
     def __init__(self) -> None:
-        self._groups: dict[tuple[str, ...], Finding] = {}
+        self._groups: dict[tuple[str, ...], dict[str, Finding]] = {}
+        """By rule, command and key patterns, and then by function."""
 
     def __iter__(self) -> Iterator[Finding]:
-        """Iterate over the findings: errors first, and within a rule the most frequent first."""
-        rule_names = list(RULES)
-        findings = list(self._groups.values())
-        findings.sort(key=lambda finding: (rule_names.index(finding.rule), -finding.count, finding.command))
-        return iter(findings)
+        return iter([finding for group in list(self._groups.values()) for finding in list(group.values())])
 
-    def group(self, rule: str, command: str, shapes: list[str]) -> Finding:
-        """Return the finding for this rule, command and key patterns (`shapes`). Create it if it is new."""
-        if finding := self._groups.get((rule, command, *shapes)):
-            return finding
-        if len(self._groups) >= _MAX_GROUPS:
-            shapes = ["*"]
-        return self._groups.setdefault((rule, command, *shapes), Finding(rule, command, shapes))
+    def limit_shapes(self, rule: str, command: str, shapes: list[str]) -> list[str]:
+        """Return the key patterns under which to count a request: `shapes`, or `*` if there are too many."""
+        if (rule, command, *shapes) in self._groups or len(self._groups) < _MAX_GROUPS:
+            return shapes
+        return ["*"]
+
+    def group(self, rule: str, command: str, shapes: list[str], function: str) -> Finding:
+        """Return the finding with these properties. Create it if it is new. `function` may be empty."""
+        shapes = self.limit_shapes(rule, command, shapes)
+        by_function = self._groups.setdefault((rule, command, *shapes), {})
+        if function not in by_function:
+            by_function[function] = Finding(rule, command, shapes)
+        return by_function[function]
 
     def merge(self, others: Iterable[Finding]) -> None:
-        """Add findings that were collected separately."""
+        """Add findings that were collected separately. Each has at most one function."""
         for other in others:
-            self.group(other.rule, other.command, other.shapes).add(other)
+            function = other.functions[0] if other.functions else ""
+            self.group(other.rule, other.command, other.shapes, function).add(other)
 
-    def join_by_line(self) -> list[Finding]:
-        """Return the findings in the order of the report, with those of one rule at one line merged.
 
-        This changes the findings into which others are merged.
-        """
-        joined: list[Finding] = []
-        findings_by_line: dict[_LineKey, Finding] = {}
-        for finding in self:
-            target = _finding_to_join(finding, findings_by_line)
-            if target is None:
-                target = finding
-                joined.append(finding)
-            else:
-                target.add(finding)
-                target.shapes = _distinct(target.shapes + finding.shapes)
-            # Put the latest lines first for `_finding_to_join`. A line that has a finding keeps it.
-            findings_by_line = dict.fromkeys(_line_keys(finding), target) | findings_by_line
-        return joined
+def combine(parts: Iterable[Finding]) -> list[Finding]:
+    """Merge the findings of single functions into those of the report, without changing them.
+
+    Errors come first, and within a rule the most frequent findings.
+    """
+    by_subject: dict[tuple[str, ...], Finding] = {}
+    for part in parts:
+        empty = Finding(part.rule, part.command, part.shapes)
+        by_subject.setdefault((part.rule, part.command, *part.shapes), empty).add(part)
+    rule_names = list(RULES)
+    findings = list(by_subject.values())
+    findings.sort(key=lambda finding: (rule_names.index(finding.rule), -finding.count, finding.command))
+    return _join_by_line(findings)
+
+
+def _join_by_line(findings: list[Finding]) -> list[Finding]:
+    """Merge the findings of one rule at one line into the first of them."""
+    joined: list[Finding] = []
+    findings_by_line: dict[_LineKey, Finding] = {}
+    for finding in findings:
+        target = _finding_to_join(finding, findings_by_line)
+        if target is None:
+            target = finding
+            joined.append(finding)
+        else:
+            target.add(finding)
+            target.shapes = _distinct(target.shapes + finding.shapes)
+        # Put the latest lines first for `_finding_to_join`. A line that has a finding keeps it.
+        findings_by_line = dict.fromkeys(_line_keys(finding), target) | findings_by_line
+    return joined
 
 
 class _LineKey(NamedTuple):

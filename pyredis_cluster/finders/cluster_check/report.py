@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Final
 
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.finders.baseline import Baseline
-from pyredis_cluster.finders.cluster_check.findings import Finding
+from pyredis_cluster.finders.cluster_check.findings import Finding, combine
 
 _MAX_LISTED: Final = 3
 _NOTHING_CHECKED: Final = (
@@ -24,18 +24,33 @@ class Report:
     """The result of a cluster check. `str(report)` formats it as text.
 
     `requests` is the number of checked requests that had keys or broke a rule, and `allowed` the number of
-    violations that an allow-list has accepted. `known` is the number of findings that a baseline hides.
+    violations that an allow-list has accepted. `known` is the number of findings that a baseline hides,
+    wholly or in part.
     """
 
     findings: list[Finding]
     requests: int
     allowed: int
     known: int = 0
+    _parts: Sequence[Finding] = field(default=(), repr=False)
+    """The findings of single functions, which `findings` combines."""
+
+    @classmethod
+    def from_parts(cls, parts: Sequence[Finding], requests: int, allowed: int) -> Report:
+        """Build a report from the findings of single functions."""
+        return cls(combine(parts), requests, allowed, _parts=parts)
 
     def without_known(self, baseline: Baseline) -> Report:
-        """Return the report without the findings that the baseline lists."""
-        new_findings = [finding for finding in self.findings if not all(map(baseline.has, finding.entries))]
-        return replace(self, findings=new_findings, known=len(self.findings) - len(new_findings))
+        """Return the report without the requests that the baseline covers.
+
+        A finding of several functions keeps only the example, count, lines and tests of its new functions.
+        """
+        new_entries = {entry for entry in self.entries if not baseline.has(entry)}
+        parts = [part for part in self._parts if not part.functions or new_entries.issuperset(part.entries)]
+        # Requests without a call site have no entry of their own if they were added to a function's finding.
+        findings = [finding for finding in combine(parts) if new_entries.intersection(finding.entries)]
+        known = [finding for finding in self.findings if not new_entries.issuperset(finding.entries)]
+        return replace(self, findings=findings, known=len(known), _parts=parts)
 
     @property
     def entries(self) -> list[str]:

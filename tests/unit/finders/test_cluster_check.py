@@ -15,6 +15,7 @@ import redis.asyncio
 
 from pyredis_cluster import Cluster, ClusterCheck, Server
 from pyredis_cluster.deployment.events.request_texts import request_text, shape_of
+from pyredis_cluster.finders.baseline import Baseline
 from pyredis_cluster.protocol.words import split_words
 
 pytest_plugins = "pytester"
@@ -342,3 +343,54 @@ def test_a_baseline_hides_its_findings_even_if_lines_move_but_a_new_finding_fail
     result.stdout.fnmatch_lines(["0 errors and 0 warnings in * 2 in the baseline."])
     pytester.makepyfile(test_shop=SUITE + SUITE.replace("test_checkout", "test_new"))
     assert pytester.runpytest_inprocess(*options).ret == 1
+
+
+def baseline_of(report, folder):
+    """A baseline that lists the findings of a report."""
+    Baseline(folder / "known", updates=True).save(report.entries)
+    return Baseline(folder / "known")
+
+
+def test_a_finding_shows_only_the_requests_of_functions_that_are_not_in_the_baseline(redis_server, tmp_path):
+    client = redis_server.client()
+
+    def known():
+        client.sunion("shop:known:a", "shop:known:b")
+
+    def fresh():
+        client.sunion("shop:fresh:a", "shop:fresh:b")
+
+    with ClusterCheck() as first:
+        known()
+    with ClusterCheck() as second:
+        for function in (known, known, fresh, known):
+            function()
+    assert [finding.count for finding in second.report().findings] == [4]
+    report = second.report().without_known(baseline_of(first.report(), tmp_path))
+    (finding,) = report.findings
+    assert finding.example == "SUNION shop:fresh:a shop:fresh:b"
+    assert list(finding.slots) == ["shop:fresh:a", "shop:fresh:b"]
+    assert (finding.count, len(finding.lines), report.known) == (1, 1, 1)
+    assert [name.rpartition(".")[2] for name in finding.functions] == ["fresh"]
+
+
+def test_a_request_without_a_call_site_does_not_bring_back_a_finding_of_the_baseline(redis_server, tmp_path):
+    program = "import redis, sys; redis.Redis(port=sys.argv[1]).sunion('a', 'b')"
+    with ClusterCheck() as check:
+        redis_server.client().sunion("a", "b")
+        subprocess.run([sys.executable, "-c", program, str(redis_server.port)], check=True)
+    assert check.report().without_known(Baseline()).findings[0].count == 2
+    assert check.report().without_known(baseline_of(check.report(), tmp_path)).findings == []
+
+
+@pytest.mark.level(2)
+@pytest.mark.parametrize("workers", ["0", pytest.param("2", marks=pytest.mark.level(3))])
+def test_the_report_beside_a_baseline_names_only_the_new_test(pytester, workers):
+    test = "def test_{0}(redis_server): redis_server.client().sunion('shop:{0}:a', 'shop:{0}:b')\n"
+    options = (*OPTIONS, "-n", workers, "--redis-cluster-check", "--redis-baseline=known.txt")
+    pytester.makepyfile(test_shop=test.format("old"))
+    pytester.runpytest_subprocess(*options, "--redis-baseline-update")
+    pytester.makepyfile(test_shop=test.format("old") + test.format("new"))
+    result = pytester.runpytest_subprocess(*options)
+    result.stdout.fnmatch_lines(["*example: SUNION shop:new:a *", "*test:    test_shop.py::test_new"])
+    result.stdout.no_fnmatch_line("*shop:old*")
