@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from docs.markup import MADE, table
+from pyredis_cluster.finders.cluster_check.advice import choose_advice
 from pyredis_cluster.finders.cluster_check.rules import RULES as CHECK_RULES
 from pyredis_cluster.finders.judge.rules import RULES as SEARCH_RULES
 
@@ -71,7 +72,8 @@ def entries() -> Iterator[Entry]:
         problem = check.problem.replace("{service}", "the service").replace("{value}", "N")
         description = f"The request {problem}. {check.details}" if problem else check.details
         level = "error" if check.is_error else "warning"
-        yield Entry(name, tool, level, description.strip(), check.advice, examples[name])
+        advice = choose_advice(check, "", b"redis-py", [])  # The examples use redis-py.
+        yield Entry(name, tool, level, description.strip(), advice, examples[name])
 
 
 def rules_page() -> str:

@@ -16,6 +16,7 @@ from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.execution.table import KEYLESS, ONE_KEY
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, Locate, find_caller, is_application
 from pyredis_cluster.finders.cluster_check import of_service, rules, violations
+from pyredis_cluster.finders.cluster_check.advice import choose_advice
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, add_caller, slots_by_key
 from pyredis_cluster.finders.cluster_check.report import Report
@@ -139,7 +140,8 @@ class Checker:
             self._request_count += 1
         # EXEC is routed by the keys of its queued commands, which have already been counted as requests.
         self._count_keys(keys, requests=0 if entry.key_mode == KEYLESS else 1)
-        self._record_violations(session, found_violations)
+        for violation in found_violations:
+            self._record_violation(session, violation)
 
     def _should_check(self, session: Session) -> bool:
         """Return whether to check this session: it is the application's, and the check is not paused."""
@@ -188,7 +190,10 @@ class Checker:
         if found_violations and not self._request_count:
             self._request_count = 1
         self._count_keys(keys, requests=0)
-        self._record_violations(caller, found_violations)
+        for violation in found_violations:
+            self._record_violation(
+                caller, violation._replace(declared_keys=violations.keys_of_script(script))
+            )
 
     def _count_keys(self, keys: list[bytes], *, requests: int) -> None:
         """Count keys and requests by slot, in order to detect a hot slot."""
@@ -198,20 +203,19 @@ class Checker:
         is_allowed = bool(allowed.entries) and allowed.allows(rules.HOT_SLOT, "", keys)
         self._slot_distribution.count(keys, requests, is_allowed=is_allowed)
 
-    def _record_violations(self, session: Session, found_violations: list[violations.Violation]) -> None:
-        """Add each violation to its finding. One that the allow list covers is only counted."""
+    def _record_violation(self, session: Session, violation: violations.Violation) -> None:
+        """Add a violation to its finding. One that the allow list covers is only counted."""
+        caller = None
+        # Only the rule of a service has a source. If test code breaks it, that is only a warning.
+        if violation.rule.source:
+            caller = self._find_caller_cached(session, violation)
+            if caller.is_in_test_file:
+                violation = violation._replace(rule=_downgrade_to_set_up_warning(violation.rule))
         allowed = self._allowed
-        for violation in found_violations:
-            caller = None
-            # Only the rule of a service has a source. If test code breaks it, that is only a warning.
-            if violation.rule.source:
-                caller = self._find_caller_cached(session, violation)
-                if caller.is_in_test_file:
-                    violation = violation._replace(rule=_downgrade_to_set_up_warning(violation.rule))
-            if allowed.entries and allowed.allows(violation.rule, violation.command, violation.keys):
-                self._allowed_count += 1
-            else:
-                self._add_to_finding(session, violation, caller)
+        if allowed.entries and allowed.allows(violation.rule, violation.command, violation.keys):
+            self._allowed_count += 1
+        else:
+            self._add_to_finding(session, violation, caller)
 
     def _find_caller_cached(self, session: Session, violation: violations.Violation) -> Caller:
         """Return the code that has sent a request which breaks a service's rule.
@@ -241,7 +245,8 @@ class Checker:
             finding.example = request_text(*violation.requests)
             finding.slots = slots_by_key(keys)
             finding.problem = violation.rule.problem
-            finding.advice = violation.rule.advice
+            all_keys = [*violation.keys, *violation.declared_keys]
+            finding.advice = choose_advice(violation.rule, violation.command, session.library_name, all_keys)
             finding.source = violation.rule.source
         finding.count += 1
         add_caller(finding, caller, caller.test if self._locate else self._test)

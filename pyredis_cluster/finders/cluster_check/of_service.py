@@ -30,7 +30,7 @@ _SERVICE_PROBLEMS: Final = {
 }
 """The problem texts that name the service, for those rules whose own text is about a cluster."""
 _ADVICE_BY_COMMAND: Final = {
-    "keys": "Use SCAN with MATCH: in redis-py, scan_iter().",
+    "keys": "Use SCAN with MATCH.",
     "config": "Change settings in the service's console or API. Make the application work without CONFIG,"
     " or look for a library option that disables it.",
     "client|setname": "Do not set a client name, or use a library version that ignores this error.",

@@ -12,7 +12,7 @@ class Rule:
 
     If `is_error` is true, a request that breaks the rule fails on a cluster. Otherwise, the request works,
     but may not do what the application expects. `problem` continues the sentence "It ...", and `details` has
-    the exact conditions for the manual.
+    the exact conditions for the manual. `advice` fits any client; `advice.py` adds hints for some libraries.
 
     For the rule of a managed service, `of_service.py` fills in the placeholders in `problem`, and sets
     `source` to the document that states the rule.
@@ -35,10 +35,8 @@ CROSS_SLOT: Final = Rule(
 TRANSACTION: Final = Rule(
     "transaction",
     True,
-    "begins a transaction whose keys, with the watched ones, are in several slots, which a cluster refuses. "
-    "For a plain pipeline(), redis-py's cluster client silently leaves out MULTI, so that it is not atomic",
-    "Give the keys one hash tag. If the commands need not be atomic, send them without MULTI: in redis-py, "
-    "pipeline(transaction=False).",
+    "begins a transaction whose keys, with the watched ones, are in several slots, which a cluster refuses",
+    "Give the keys one hash tag. If the commands need not be atomic, send them without MULTI.",
     details="Watched keys in different slots are reported too, although a cluster accepts them if they are on"
     " the same node.",
 )
@@ -76,7 +74,7 @@ ONE_NODE: Final = Rule(
     "one_node",
     False,
     "reaches only the node that gets it",
-    'Check that your cluster client sends it to all primaries: in redis-py, target_nodes="primaries".',
+    "Check that your cluster client sends it to all primaries.",
     details="This covers KEYS, SCAN, DBSIZE, RANDOMKEY and FUNCTION LOAD. FLUSHALL and FLUSHDB count unless a"
     " test or fixture sends them. SCRIPT LOAD counts unless the client first tried EVALSHA or SCRIPT EXISTS.",
 )
@@ -90,8 +88,7 @@ SPLIT: Final = Rule(
     "split",
     False,
     "has keys of several slots: a cluster client splits it, so that it is not atomic, or refuses it",
-    "If it must be atomic, give the keys one hash tag. In redis-py, MGET and MSET are split only by "
-    "mget_nonatomic and mset_nonatomic.",
+    "If it must be atomic, give the keys one hash tag.",
     details="This covers DEL, UNLINK, EXISTS, TOUCH, MGET and MSET. In a transaction, they are `cross_slot`.",
 )
 HOT_SLOT: Final = Rule(

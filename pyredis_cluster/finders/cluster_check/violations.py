@@ -26,12 +26,16 @@ _SPLIT_BY_CLIENTS: Final = frozenset({"del", "exists", "mget", "mset", "touch", 
 
 
 class Violation(NamedTuple):
-    """A broken rule, with the command and the keys that break it. `requests` are what the report shows."""
+    """A broken rule, with the command and the keys that break it. `requests` are what the report shows.
+
+    If a script's command breaks the rule, `declared_keys` are the keys of that script.
+    """
 
     rule: rules.Rule
     command: str
     keys: Sequence[bytes]
     requests: Sequence[Request]
+    declared_keys: Sequence[bytes] = ()
 
 
 def check_request(session: Session, entry: Entry, argv: Request, keys: list[bytes]) -> list[Violation]:
@@ -58,8 +62,7 @@ def check_script_call(
     the client that has sent it.
     """
     violations = _check_command(caller, entry, argv, keys)
-    key_count = int(script[2])
-    declared = script[3 : 3 + key_count]
+    declared = keys_of_script(script)
     undeclared = [key for key in keys if key not in declared]
     if not undeclared:
         return violations
@@ -68,6 +71,12 @@ def check_script_call(
         name = script[0].decode("latin-1").lower()
         violations.append(Violation(rules.UNDECLARED_KEY, name, keys_in_other_slots + declared[:1], [argv]))
     return violations
+
+
+def keys_of_script(script: Request) -> list[bytes]:
+    """Return the keys that a valid request such as EVAL declares."""
+    key_count = int(script[2])
+    return script[3 : 3 + key_count]
 
 
 def _check_transaction(session: Session, keys: list[bytes]) -> Iterator[Violation]:
