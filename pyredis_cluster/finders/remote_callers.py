@@ -13,6 +13,7 @@ import socket
 from typing import Final
 
 from pyredis_cluster.finders.callers import UNKNOWN, Caller, find_caller
+from pyredis_cluster.finders.pipelines import Pipeline
 from pyredis_cluster.interpreter.threads import start_thread, unpatched
 
 VARIABLE: Final = "PYREDIS_CLUSTER_CALLERS"
@@ -48,7 +49,7 @@ class RemoteCallers:
                 peer.settimeout(_TIMEOUT_S)
                 peer.sendall(address.encode() + b"\n")
                 with peer.makefile("rb") as answers:
-                    caller = Caller(*json.loads(answers.readline()))
+                    caller = _parse_caller(answers.readline())
             except (OSError, ValueError, TypeError):  # The process has exited, or does not answer.
                 self._peers.remove(peer)
                 peer.close()
@@ -61,6 +62,14 @@ class RemoteCallers:
         """Stop listening, and close the connections to the pytest processes."""
         for sock in (self._listener, *self._peers):
             sock.close()
+
+
+def _parse_caller(answer: bytes) -> Caller:
+    """Build a `Caller` from JSON, which has lists in place of named tuples. Raises ValueError, TypeError."""
+    caller = Caller(*json.loads(answer))
+    if caller.pipeline is None:
+        return caller
+    return caller._replace(pipeline=Pipeline(*caller.pipeline))
 
 
 def serve_caller_queries(port: int) -> None:

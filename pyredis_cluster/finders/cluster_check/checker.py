@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from dataclasses import asdict, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -19,6 +18,7 @@ from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.advice import choose_advice
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, add_caller, slots_by_key
+from pyredis_cluster.finders.cluster_check.pipelined_scripts import PipelinedScripts, digest_of
 from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.finders.cluster_check.slot_distribution import SlotDistribution
 from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
@@ -75,6 +75,7 @@ class Checker:
         self._locate = locate
         self._requested_scripts: set[bytes] = set()
         """The SHA-1 digests that clients have passed to EVALSHA or SCRIPT EXISTS."""
+        self._pipelined_scripts = PipelinedScripts(self._find_caller)
         self._always_allowed = allowed
         self._allowed = allowed
         self._test = ""
@@ -96,6 +97,7 @@ class Checker:
         self._shard_coverage = {}
         self._recent_callers = {}
         self._recent_violations = {}
+        self._pipelined_scripts.begin_test()
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
 
@@ -123,6 +125,8 @@ class Checker:
         found_violations = []
         if self._checks_cluster_rules:
             found_violations = violations.check_request(session, entry, argv, keys)
+            if rule := self._pipelined_scripts.find_broken_rule(session, command, argv):
+                found_violations.append(violations.Violation(rule, command, keys[:1], [argv]))
         # The check fails if it has counted no request. A client's handshake alone must not make it pass.
         is_counted = bool(keys or found_violations)
         if self._checks_cluster_rules:
@@ -162,8 +166,7 @@ class Checker:
         on each node that lacks it.
         """
         if command == "script|load":
-            digest = hashlib.sha1(argv[2], usedforsecurity=False).hexdigest().encode()
-            return digest in self._requested_scripts
+            return digest_of(argv[2]) in self._requested_scripts
         if command in FLUSHES:
             caller = self._find_caller(session)
             return caller.is_sent_by_test or not caller.source

@@ -53,6 +53,22 @@ def two_windows(servers, keys_of):
     assert servers.client().eval(script, 2, *keys_of("ann")) == [1, 1]
 
 
+def queue_registered_script(client, pipeline):
+    client.register_script(COUNT)(keys=["hits:ann"], args=["now"], client=pipeline)
+
+
+def queue_source_of_script(client, pipeline):
+    pipeline.execute_command("EVAL", COUNT, 1, "hits:ann", "now")
+
+
+@planted("pipelined_script", queue_registered_script, queue_source_of_script)
+def count_and_expire_together(servers, queue_script):
+    client = servers.client()
+    pipeline = client.pipeline()
+    queue_script(client, pipeline)
+    assert pipeline.expire("hits:ann", 60).execute() == [1, True]
+
+
 def one_tag(user):
     return f"{{limits}}:{user}"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+import redis
 
 from pyredis_cluster import ClusterCheck
 from pyredis_cluster.finders.cluster_check.rules import RULES
@@ -24,8 +25,9 @@ def libraries_in(text):
     return [library for library in LIBRARIES if library in text]
 
 
-def test_no_rule_names_a_library():
-    assert [name for name, rule in RULES.items() if libraries_in(rule.problem + rule.advice)] == []
+def test_only_a_rule_about_a_library_names_it():
+    naming = [name for name, rule in RULES.items() if libraries_in(rule.problem + rule.advice)]
+    assert naming == ["pipelined_script"]
 
 
 @pytest.mark.parametrize(
@@ -51,6 +53,7 @@ def test_a_finding_names_only_the_library_of_its_client(redis_server, lines, hos
     assert libraries_in(finding.problem + finding.advice) == named
 
 
+@pytest.mark.skipif(redis.VERSION < (5,), reason="redis-py 4 does not name itself")
 def test_redis_py_is_recognized(redis_server):
     with ClusterCheck() as check:
         redis_server.client().keys()
