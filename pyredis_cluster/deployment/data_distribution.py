@@ -15,7 +15,7 @@ from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver
 from pyredis_cluster.deployment.node_state import Shard
 from pyredis_cluster.deployment.options.spec import DeploymentSpec
-from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
+from pyredis_cluster.protocol.slots import SLOT_COUNT
 from pyredis_cluster.server.errors import InitialDataError, StateError
 from pyredis_cluster.server.server import Server
 
@@ -70,8 +70,6 @@ class DataDistributor:
                 await self._load_shard(shard, catch_up)
         except StateError as error:
             raise InitialDataError(f"Cannot load the initial data: {error}") from None
-        if self._is_first_load:
-            await _reject_cross_slot_compaction_rules(shards)
         self._is_first_load = False
 
     async def _split(self, shards: Sequence[Shard]) -> dict[int, InitialData]:
@@ -132,37 +130,6 @@ class DataDistributor:
         """Tell a shard's primary which keys have changed on its replicas, so that it restores them too."""
         for node in shard.replicas:
             await shard.primary.call(_add_changes, await node.call(_take_changes))
-
-
-async def _reject_cross_slot_compaction_rules(shards: Sequence[Shard]) -> None:
-    """Raise InitialDataError if a time series compaction rule links two keys in different slots.
-
-    A cluster would silently ignore such a rule.
-    """
-    links: set[tuple[bytes, bytes]] = set()
-    for shard in shards:
-        links |= await shard.primary.call(_find_cross_slot_compaction_rules)
-    for key, other in sorted(links):
-        if (other, key) in links:
-            names = " and ".join(repr(name.decode(errors="backslashreplace")) for name in (key, other))
-            raise InitialDataError(
-                f"Cannot load the initial data: a compaction rule links {names},"
-                " which are in different slots."
-                " Give both keys the same {hash tag}, or use a standalone server."
-            )
-
-
-def _find_cross_slot_compaction_rules(node: LocalNode) -> set[tuple[bytes, bytes]]:
-    """Return the pairs of keys in different slots that a compaction rule links."""
-    if node.server.cluster is None:
-        return set()
-    return {
-        (key, other)
-        for db in node.server.state.keyspace.databases
-        for key, value in db.values.items()
-        for other in value.linked_keys()
-        if key_slot(key) != key_slot(other)
-    }
 
 
 def use_current_data_as_initial(node: LocalNode) -> None:

@@ -38,6 +38,7 @@ from pyredis_cluster.deployment.initial_data.replay import CommandFileClient, is
 from pyredis_cluster.deployment.options.spec import DeploymentSpec
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.printable import printable
+from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StateError
 
 _COMMANDS_PER_PROGRESS_REPORT: Final = 2000
@@ -72,6 +73,8 @@ class InitialDataReader:
         self._expired_count = 0
         self._skipped_key_counts: Counter[int] = Counter()
         """With `load_db`, the number of keys that were skipped in each of the other databases."""
+        self._links: dict[bytes, Sequence[bytes]] = {}
+        """The keys that each key names, as a time series does for its compaction rules."""
 
     async def read(self, paths: Sequence[str]) -> tuple[InitialData, str]:
         """Read the files in order, and return their data and a summary. Raises InitialDataError."""
@@ -87,6 +90,7 @@ class InitialDataReader:
             self._close_loader()
         data = self._merger.take()
         self._check_databases(data, ", ".join(paths))
+        self._check_links(data)
         return data, printable(" ".join(self._summarize(data, ", ".join(paths))))
 
     async def _read_backup(self, backup: Backup, *, is_first: bool) -> None:
@@ -273,6 +277,8 @@ class InitialDataReader:
         data = InitialData.copy_from(self._loader.server)
         self._expired_count += self._loader.expired_count
         importing_slots = self._importing_slots
+        if self._config.flag("cluster-enabled"):
+            self._note_links(self._loader)
         self._close_loader()
         chosen_db = self._spec.load_db if db_index is None else db_index
         if chosen_db is not None:
@@ -280,6 +286,29 @@ class InitialDataReader:
             keys = {(0, key): copy for (db, key), copy in data.keys.items() if db == chosen_db}
             data = replace(data, keys=keys)
         self._merger.add(data, importing_slots)
+
+    def _note_links(self, loader: Loader) -> None:
+        for db in loader.databases:
+            for key, value in db.values.items():
+                if linked := value.linked_keys():
+                    self._links[key] = linked
+                else:
+                    self._links.pop(key, None)
+
+    def _check_links(self, data: InitialData) -> None:
+        """Raise InitialDataError for a compaction rule between two slots, which a cluster would ignore."""
+        links = {key: linked for key, linked in self._links.items() if (0, key) in data.keys}
+        for key, linked in sorted(links.items()):
+            for other in linked:
+                if key_slot(key) != key_slot(other) and key in links.get(other, ()):
+                    names = " and ".join(
+                        repr(name.decode(errors="backslashreplace")) for name in (key, other)
+                    )
+                    raise load_error(
+                        "the initial data",
+                        f"a compaction rule links {names}, which are in different slots."
+                        " Give both keys the same {hash tag}, or use a standalone server.",
+                    )
 
     def _close_loader(self) -> None:
         if self._loader is not None:
