@@ -13,6 +13,7 @@ from pyredis_cluster.cli.client.arguments import client
 from pyredis_cluster.cli.cluster_subcommands import cluster
 from pyredis_cluster.cli.commands import program
 from pyredis_cluster.cli.help_groups import GroupedCommand
+from pyredis_cluster.cli.project_client import project_client
 from pyredis_cluster.cli.texts import HELP
 from pyredis_cluster.deployment.environment import FIELDS
 from pyredis_cluster.testing import plugin
@@ -77,7 +78,9 @@ def options_page() -> str:
     for name, command in program.commands.items():
         if command is not cluster:  # It is there only after it has been run in this process.
             parts += _command("##", f"pyredis-cluster {name}", command)
-    parts += [*_cluster_commands(), *_command("##", "pyredis-cli", client), *_pytest(), *_variables()]
+    parts += [*_cluster_commands(), *_command("##", "pyredis-cli", client)]
+    parts += _command("##", "pyredis-cluster cli", project_client, without=list(_rows(client)))
+    parts += [*_pytest(), *_variables()]
     return "\n\n".join(parts) + "\n"
 
 

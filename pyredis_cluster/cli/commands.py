@@ -7,7 +7,6 @@ import os
 import re
 from collections.abc import Sequence
 from dataclasses import asdict
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -20,6 +19,7 @@ from pyredis_cluster.cli.cluster_runner import (
     tls_options,
     user_option,
 )
+from pyredis_cluster.cli.data_commands import keys, load, reset
 from pyredis_cluster.cli.help_groups import grouped_option
 from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
 from pyredis_cluster.cli.selector_options import (
@@ -182,26 +182,32 @@ def node(
     return 0
 
 
-@program.command(no_args_is_help=True)
-@click.option(
-    "--dir", "directory", required=True, metavar="DIR", help="The --dir of `up`, or the `dir` of a `Server`."
-)
+program.add_command(keys)
+program.add_command(load)
+program.add_command(reset)
+
+
+@program.command()
+@click.option("--dir", "directory", metavar="DIR", help="The --dir of `up`, or the `dir` of a `Server`.")
+@name_option
 @click.argument("copy", required=False)
-def restore(directory: str, copy: str | None) -> int:
+def restore(directory: str | None, name: str | None, copy: str | None) -> int:
     """List the safety copies of a data directory, or go back to the one named COPY.
 
-    A safety copy is made before nodes start with another version or other directives, and of any data that a
-    start would otherwise drop. To go back, stop all nodes first. Their present data becomes another copy, so
-    you can undo the restore. Your own files in the directory stay as they are.
+    By default, uses the data directory of the project that you are in. A safety copy is made before `reset`,
+    before nodes start with another version or other directives, and of any data that a start would otherwise
+    drop. To go back, stop all nodes first. Their present data becomes another copy, so you can undo the
+    restore. Your own files in the directory stay as they are.
     """
-    from pyredis_cluster.cli.restore import go_back, print_copies
+    from pyredis_cluster.cli.restore import find_data_directory, go_back, print_copies
 
     if "" in (directory, copy):  # An unset variable in a script must not choose the current directory.
         raise click.UsageError("--dir and COPY must not be empty.")
+    path = find_data_directory(read_selector(None, name, directory))
     if copy is None:
-        print_copies(Path(directory))
+        print_copies(path)
     else:
-        go_back(Path(directory), copy)
+        go_back(path, copy)
     return 0
 
 

@@ -64,7 +64,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
     words = list(command_line_arguments if arguments is None else arguments)
     try:
         if words[:1] == ["cli"]:
-            return client_main(words[1:], "pyredis-cluster cli")
+            from pyredis_cluster.cli.client.arguments import run_client
+            from pyredis_cluster.cli.project_client import project_client
+
+            return run_client(words[1:], "pyredis-cluster cli", project_client)
         if words and words[0] in SUBCOMMANDS:
             from pyredis_cluster.cli.commands import run_subcommand
 
@@ -135,12 +138,12 @@ def sentinel_main() -> int:
 
 
 @_report_write_errors
-def client_main(arguments: Sequence[str] | None = None, program: str = "pyredis-cli") -> int:
-    """Run `pyredis-cli`, which is the same as `pyredis-cluster cli`. Returns the exit code."""
+def client_main(arguments: Sequence[str] | None = None) -> int:
+    """Run `pyredis-cli`, a replacement for redis-cli. Returns the exit code."""
     _open_standard_streams()
     try:
         from pyredis_cluster.cli.client.arguments import run_client
 
-        return run_client(sys.argv[1:] if arguments is None else arguments, program)
+        return run_client(sys.argv[1:] if arguments is None else arguments, "pyredis-cli")
     except KeyboardInterrupt:
         return INTERRUPTED

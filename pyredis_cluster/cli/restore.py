@@ -8,7 +8,8 @@ import time
 from collections.abc import Collection
 from pathlib import Path
 
-from pyredis_cluster.cli.up.background.messages import describe_running_deployment
+from pyredis_cluster.cli.up.background.messages import describe_running_deployment, explain_os_errors
+from pyredis_cluster.cli.up.background.selection import ClusterSelector
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.report import align_columns, complain
 from pyredis_cluster.commands.info.memory import human
@@ -23,6 +24,25 @@ from pyredis_cluster.persistence.rdb.header_fields import read_writer
 from pyredis_cluster.persistence.rdb.opcodes import ORIGIN_BYTES
 from pyredis_cluster.printable import printable
 from pyredis_cluster.server.shell_words import join_for_shell
+
+
+@explain_os_errors()
+def find_data_directory(selector: ClusterSelector) -> Path:
+    """Return the given --dir, or that of the selected deployment, which may have ended. Raises UpError.
+
+    Unless that is running with a --dir of its own, the `dir` of the project file comes first.
+    """
+    if selector.directory:
+        return Path(selector.directory)
+    state_dir = selector.home()
+    location = state_dir.find_location() if state_dir is not None else None
+    used = location.directory if location is not None else None
+    configured = None if selector.name else selector.project.settings.options.get("directory")
+    is_running = state_dir is not None and state_dir.is_occupied()
+    directory = (used or configured) if is_running else (configured or used)
+    if not directory:
+        raise UpError(f"Found no data directory for the deployment {selector}. Give one with --dir.")
+    return Path(directory)
 
 
 def print_copies(directory: Path) -> None:

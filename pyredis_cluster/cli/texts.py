@@ -9,15 +9,18 @@ from pyredis_cluster.version import RELEASES, Version, __version__, product_of
 
 SUBCOMMANDS = {
     "up": "Start a local cluster, or a primary with replicas and sentinels.",
-    "down": "Stop the servers that `up --detach` started.",
+    "down": "Stop the servers that `up` started.",
     "logs": "Show what those servers have logged.",
     "ps": "List the deployments that are running.",
     "node": "Stop, kill, start, restart, pause or resume one of their nodes.",
+    "keys": "List their keys, with type, TTL, size and node.",
+    "load": "Add the data of a file to them.",
+    "reset": "Return them to their initial data.",
     "restore": "List the safety copies of a data directory, or go back to one.",
     "run": "Run a command, such as a test suite, with a temporary cluster.",
     "status": "Show the nodes, their roles and their health.",
     "cluster": "Create, check, reshard or repair a cluster, like redis-cli --cluster.",
-    "cli": "Send commands to a server, like redis-cli.",
+    "cli": "Send commands to the project's servers, or to an address, like redis-cli.",
 }
 """The subcommands and their summaries. A configuration file with such a name has to be given as `./up`."""
 
@@ -65,7 +68,7 @@ Examples:
        pyredis-cluster up (run a whole cluster on ports 7000 to 7005)
        pyredis-cluster node kill 7000 (crash one of its nodes)
        pyredis-cluster run -- npm test (run a command with its own cluster)
-       pyredis-cluster cli -c -p 7000 (type commands, as in redis-cli)
+       pyredis-cluster cli (type commands for it, as in redis-cli)
        pyredis-cluster status 127.0.0.1:7000 --watch (watch the state of a cluster)
        pyredis-cluster cluster check 127.0.0.1:7000 (like redis-cli --cluster check)"""
 

@@ -133,6 +133,14 @@ class Config:
         made.renamed_commands = list(self.renamed_commands)
         return made
 
+    def copy_for_pickle(self) -> Config:
+        """A `copy` for another process: it has no functions of the server, and no read-only mappings."""
+        made = self.copy()
+        made._change_directory = join_directory
+        made._log_warning = _ignore
+        made._values["client-output-buffer-limit"] = dict(made._values["client-output-buffer-limit"])
+        return made
+
     @property
     def directives(self) -> Mapping[str, Directive]:
         """The declarations of all directives that exist in this configuration, set or not, by name."""

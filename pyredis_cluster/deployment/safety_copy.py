@@ -1,4 +1,4 @@
-"""Keeps a copy of all data in a user's folder before a node first starts there with changes."""
+"""Keeps a copy of all data in a user's folder before a node first starts there with changes, or a reset."""
 
 from __future__ import annotations
 
@@ -73,6 +73,16 @@ class SafetyCopy:
             cause = describe_os_error(error)
             raise StateError(f"the change is refused, as no safety copy can be made first: {cause}") from None
 
+    async def make(self, reason: str) -> Path | None:
+        """Copy the present data, and return the copy; None if the nodes keep no files. Raises StateError."""
+        try:
+            if (folder := self._find_folder()) is None:
+                return None
+            async with self._operations.take_turn():
+                return await _copy_folder(folder, list(folder.patterns), reason, keeps_memory=True)
+        except OSError as error:
+            raise StateError(describe_os_error(error)) from None
+
     async def _keep(self, node: Member, changes: NodeChanges) -> None:
         folder = self._find_folder()
         if folder is None or node not in folder.places:
@@ -93,7 +103,9 @@ class SafetyCopy:
             self._timeline.add(f"{node.host}:{node.port}", "safety_copy", path=str(copy), restore=command)
 
 
-async def _copy_folder(folder: UserFolder, patterns: list[str], reason: str) -> Path | None:
+async def _copy_folder(
+    folder: UserFolder, patterns: list[str], reason: str, *, keeps_memory: bool = False
+) -> Path | None:
     """Copy all nodes, and return the copy; None if they have no files. Raises OSError."""
     stand_ins: dict[str, str] = {}
     versions = []
@@ -102,7 +114,7 @@ async def _copy_folder(folder: UserFolder, patterns: list[str], reason: str) -> 
         async with _holding_all(folder.places):
             for node, place in folder.places.items():
                 if node.is_up and (
-                    copied := await node.call(_copy_node, folder.path, place, patterns, target)
+                    copied := await node.call(_copy_node, folder.path, place, patterns, target, keeps_memory)
                 ):
                     patterns = patterns + copied.patterns
                     stand_ins |= copied.stand_ins
@@ -117,10 +129,10 @@ async def _copy_folder(folder: UserFolder, patterns: list[str], reason: str) -> 
 
 
 def _copy_node(
-    node: LocalNode, directory: Path, place: str, patterns: list[str], target: Path
+    node: LocalNode, directory: Path, place: str, patterns: list[str], target: Path, keeps_memory: bool
 ) -> CopiedServer | None:
     if node.is_up and has_data_for(node.server, directory / place):
-        return copy_server(node.server, directory, place, patterns, target)
+        return copy_server(node.server, directory, place, patterns, target, keeps_memory=keeps_memory)
     return None
 
 

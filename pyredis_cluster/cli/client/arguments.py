@@ -50,15 +50,16 @@ Examples:
 """
 
 
-def run_client(words: Sequence[str], program: str) -> int:
-    """Run the client with these arguments. Returns the exit code."""
+def run_client(words: Sequence[str], program: str, command: click.Command | None = None) -> int:
+    """Run the client with these arguments, or a `command` that extends it. Returns the exit code."""
+    command = command or client
     try:
         if "--cluster" in words:
             from pyredis_cluster.cli.client.cluster_mode import run_cluster_command
 
             if (code := run_cluster_command(client, list(words), program)) is not None:
                 return code
-        return int(client.main(list(words), prog_name=program, standalone_mode=False) or 0)
+        return int(command.main(list(words), prog_name=program, standalone_mode=False) or 0)
     except click.ClickException as error:
         error.show()
         return error.exit_code

@@ -47,6 +47,8 @@ class PreparedNodes:
     final: FinalOptions
     files: PreparedFiles
     notes: Sequence[str]
+    tells_of_load: bool = True
+    """Whether the texts say what --load has loaded. That is news only at the start."""
 
     @property
     def directory(self) -> str:
@@ -56,7 +58,7 @@ class PreparedNodes:
     @property
     def load_notes(self) -> list[str]:
         """Notes on the files that were loaded, skipped or replaced, and on the keys that were dropped."""
-        loaded = [self.fleet.load_summary] if self.fleet.load_summary else []
+        loaded = [self.fleet.load_summary] if self.fleet.load_summary and self.tells_of_load else []
         return [
             *loaded,
             *self.final.data_notes,

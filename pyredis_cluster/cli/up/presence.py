@@ -1,13 +1,14 @@
-"""Lets `ps`, `status`, `node`, `down` and a repeated `up --detach` find this process, and answers them."""
+"""Lets commands such as `status`, `keys` and `down` find this process, and answers them."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import glob
+import json
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -15,6 +16,8 @@ from pyredis_cluster.cli.up.background.messages import down_command
 from pyredis_cluster.cli.up.background.records import DetachedCluster, Location
 from pyredis_cluster.cli.up.background.state_directory import POLL_S, StateDirectory
 from pyredis_cluster.cli.up.background.view import NodeView, View
+from pyredis_cluster.cli.up.data.key_listing import list_keys
+from pyredis_cluster.cli.up.data.primaries import find_primaries
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.hosting import PreparedNodes
 from pyredis_cluster.cli.up.nodes.node_actions import act_on_node, keep_data_of_replicas
@@ -52,7 +55,9 @@ class Presence:
         """Record how to reach the nodes, which have just started. Raises OSError."""
         self._page_url = page_url
         self._update_files()
-        self._state_dir.publish(self._describe_cluster(self._fleet.reports, self._fleet.problems))
+        self._state_dir.publish(
+            self._describe_cluster(self._nodes, self._fleet.reports, self._fleet.problems)
+        )
 
     async def serve(self) -> None:
         """Poll the state directory for requests, and keep its files up to date, until cancelled."""
@@ -108,6 +113,10 @@ class Presence:
     async def _carry_out(self, request: list[Any]) -> object:
         if request == ["describe"]:
             return asdict(await self._look())
+        if request == ["describe-entry"]:
+            return await self._describe_entry()
+        if request[0] == "keys":
+            return await list_keys(self._fleet, request[1].encode("latin-1"))
         async with self._change_lock:
             if self._fleet.is_stopped:
                 raise UpError("The deployment is stopping.")
@@ -116,7 +125,36 @@ class Presence:
                     return await self._start_ended_nodes()
                 case ["node", str(action), int(port), dict(version)]:
                     return await act_on_node(self._fleet, action, port, NodeChanges(version))
+                case ["describe-target"]:
+                    from pyredis_cluster.cli.up.data.writing import describe_target
+
+                    return await describe_target(self._fleet)
+                case ["write-data", int(pid), str(attachment), bool(is_reset)]:
+                    return await self._write_data(pid, attachment, is_reset=is_reset)
         raise UpError("The deployment was started by another version of pyredis-cluster. Restart it.")
+
+    async def _describe_entry(self) -> dict[str, object]:
+        """Return the address, login and certificates with which `cli` reaches a primary. Raises UpError."""
+        primaries = await find_primaries(self._fleet)
+        for node in primaries.slots:
+            if (report := await node.query(UpNode.report)) is not None:
+                details = json.loads(self._nodes.format_json([report], [], ""))
+                return {
+                    "host": node.host,
+                    "port": node.port,
+                    "is_cluster": self._fleet.options.shape.is_cluster,
+                    "user": details["user"],
+                    "password": details["password"],
+                    "tls": details.get("tls"),
+                }
+        raise UpError(primaries.problem or "The primary has just ended.")
+
+    async def _write_data(self, pid: int, attachment: str, *, is_reset: bool) -> list[str]:
+        from pyredis_cluster.cli.up.data.writing import write_data
+
+        if pid != os.getpid():  # While `reset` waits for an answer, any `up` may get this state directory.
+            raise UpError("No data was changed, because the deployment has stopped in the meantime.")
+        return await write_data(self._fleet, self._state_dir.mailbox.path / attachment, is_reset=is_reset)
 
     async def _start_ended_nodes(self) -> list[str]:
         """Start the nodes that have ended, and wait until all are ready. Return a sentence about each."""
@@ -153,7 +191,7 @@ class Presence:
         if all(report.role == SENTINEL for report in running):
             running = self._fleet.reports  # The addresses and the login are needed in any case.
         has_changed_config = self._read_config_files() != self._initial_config
-        cluster = self._describe_cluster(running, problems)
+        cluster = self._describe_cluster(replace(self._nodes, tells_of_load=False), running, problems)
         return View(cluster, nodes, problems, has_changed_config, await list_refusals(members))
 
     def _check_directory(self) -> list[str]:
@@ -171,15 +209,17 @@ class Presence:
         # A process that runs but does not answer was suspended by a signal.
         return NodeView(member.host, member.port, role, "paused" if member.is_up else "down")
 
-    def _describe_cluster(self, reports: Sequence[NodeReport], problems: Sequence[str]) -> DetachedCluster:
+    def _describe_cluster(
+        self, nodes: PreparedNodes, reports: Sequence[NodeReport], problems: Sequence[str]
+    ) -> DetachedCluster:
         note = f"Node events are logged to {self._state_dir.log}."
         end = f"`{down_command(self._name)}`"
         return DetachedCluster(
             self._name,
             self._fleet.project.present_path(),
             os.getpid(),
-            self._nodes.format_table(reports, problems, self._page_url, note, end=end),
-            self._nodes.format_json(reports, problems, self._page_url),
+            nodes.format_table(reports, problems, self._page_url, note, end=end),
+            nodes.format_json(reports, problems, self._page_url),
         )
 
     def _read_config_files(self) -> list[bytes]:

@@ -38,11 +38,12 @@ def has_data_for(server: Server, folder: Path) -> bool:
 
 
 def copy_server(
-    server: Server, directory: Path, place: str, patterns: Sequence[str], target: Path
+    server: Server, directory: Path, place: str, patterns: Sequence[str], target: Path, *, keeps_memory: bool
 ) -> CopiedServer:
     """Copy the files of `patterns` in a server's `place` in `directory`. Raises OSError.
 
     Call this in the server's event loop, so that no save or rewrite comes in between.
+    With `keeps_memory`, the copy has the keys even if the server is configured to save none.
     """
     names = get_file_names(server.config)
     in_use = layout.within(place, layout.match_server(directory / place, names))
@@ -50,7 +51,9 @@ def copy_server(
     server.append_only.write_buffered()
     server.state.deliver_effects()
     snapshot = b"".join(rdb_at_once(server.state.keyspace, server.persistence.options()))
-    needs_snapshot = server.config.save_points or not server.can_keep_all_data
+    needs_snapshot = bool(server.config.save_points) or not server.can_keep_all_data
+    if keeps_memory and not server.append_only.has_all_data:
+        needs_snapshot = True
     for name in layout.list_files(directory, own):
         if not (needs_snapshot and layout.IMPORT_LOG.search(name)):  # The snapshot has those keys, too.
             copy_with_time(directory / name, target / name)

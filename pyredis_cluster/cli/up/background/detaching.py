@@ -79,7 +79,10 @@ def detach(
                 )
             cluster = _start_ended_nodes(state_dir, project, running)
             if files:
-                complain("The --load data was not loaded again.")
+                complain(
+                    "The --load data was not loaded again. `pyredis-cluster load FILE` adds data, and"
+                    " `pyredis-cluster reset` replaces it."
+                )
     text = cluster.json_line if as_json else hide_passwords_from_logs(cluster.table, cluster.json_line)
     sys.stdout.write(f"{text}\n")  # One write succeeds even if the reader leaves after the first line.
     return 0 if cluster.details.get("ready", True) else NOT_READY

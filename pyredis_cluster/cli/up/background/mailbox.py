@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.private_file import write_privately
-from pyredis_cluster.files import retry_on_windows
+from pyredis_cluster.files import replace_file, retry_on_windows
 
 _POLL_S: Final = 0.01
 _CLAIM_LIMIT_S: Final = 5.0
@@ -61,6 +61,17 @@ class Mailbox:
         if "error" in reply:
             raise UpError(reply["error"])
         return reply["result"]
+
+    @contextlib.contextmanager
+    def attach(self, content: bytes) -> Iterator[str]:
+        """Keep `content` in a file of this directory during the block. Yield its name, for a request."""
+        path = self.path / f"{os.urandom(8).hex()}.attachment"
+        try:
+            replace_file(str(path), content, mode=0o600, sync=False)
+            yield path.name
+        finally:
+            with contextlib.suppress(OSError):
+                path.unlink()
 
     def open(self) -> None:
         """Create the directory if it is missing."""

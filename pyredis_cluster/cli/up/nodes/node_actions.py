@@ -70,7 +70,7 @@ async def keep_data_of_replicas(fleet: Fleet, node: Any) -> list[str]:
     newest = max(states, key=lambda state: state.offset)
     replica = next(other for other in fleet.deployment.running if other.port == newest.port)
     try:
-        if not await replica.call(UpNode.save_for_primary):
+        if not await replica.call(UpNode.save_snapshot):
             return []
         plans = fleet.node_plans  # A node that has moved keeps the folder of its first port.
         return use_snapshot_of_replica(

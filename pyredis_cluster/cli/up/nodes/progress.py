@@ -63,8 +63,13 @@ class StartProgress:
     """Shows the progress of a slow start by calling `print_line`, at most every two seconds."""
 
     def __init__(
-        self, print_line: Callable[[str], None], now_s: Callable[[], float] = time.monotonic
+        self,
+        print_line: Callable[[str], None],
+        now_s: Callable[[], float] = time.monotonic,
+        *,
+        title: str = "Starting",
     ) -> None:
+        self._title = title
         self._print_line = print_line
         self._now_s = now_s
         self._next_line_s = now_s() + _FIRST_LINE_DELAY_S
@@ -91,7 +96,7 @@ class StartProgress:
 
     def _show(self, text: str) -> bool:
         """Print a progress line if it is due and differs from the last one. Return whether it was printed."""
-        line = f"Starting: {text}."
+        line = f"{self._title}: {text}."
         if self._now_s() < self._next_line_s or line == self._last_line:
             return False
         self._next_line_s = self._now_s() + _LINE_INTERVAL_S

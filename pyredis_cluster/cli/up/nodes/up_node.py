@@ -199,8 +199,8 @@ class UpNode(LocalNode):
         if not self.server.persistence.save():
             raise StartError(self._explain_start())
 
-    def save_for_primary(self) -> bool:
-        """Save this replica's data. Return False if it has none, or if saving is off. Raises StateError."""
+    def save_snapshot(self) -> bool:
+        """Save the server's data now. Return False if it has none, or if saving is off. Raises StateError."""
         server = self.server
         if not server.has_whole_dataset or not server.config.save_points:
             return False

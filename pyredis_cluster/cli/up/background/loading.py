@@ -1,0 +1,115 @@
+"""`pyredis-cluster load` and `reset`: read files, and have the process of `up` write their data.
+
+The files are read here, so that a bad or slow file cannot affect the nodes, and so that pipes work.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import os
+import pickle
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import click
+
+from pyredis_cluster.cli.up.background.messages import explain_os_errors
+from pyredis_cluster.cli.up.background.selection import ClusterSelector, find_running
+from pyredis_cluster.cli.up.background.state_directory import StateDirectory
+from pyredis_cluster.cli.up.data.parcel import Parcel
+from pyredis_cluster.cli.up.errors import UpError
+from pyredis_cluster.cli.up.nodes.progress import StartProgress
+from pyredis_cluster.cli.up.report import complain
+from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
+from pyredis_cluster.deployment.options.spec import DeploymentSpec
+from pyredis_cluster.interpreter.collector import PAUSE
+from pyredis_cluster.printable import printable
+from pyredis_cluster.server.errors import InitialDataError
+
+
+@explain_os_errors()
+def load(selector: ClusterSelector, files: Sequence[str], options: Mapping[str, Any]) -> None:
+    """Add the data of `files`. `options` are those such as `load_db`. Raises UpError."""
+    state_dir = find_running(selector)
+    target = state_dir.ask("describe-target")
+    parcel, summary = _read(files, target, options)
+    _print([summary, *_write(state_dir, target, parcel, is_reset=False)])
+
+
+@explain_os_errors()
+def reset(selector: ClusterSelector, *, is_confirmed: bool) -> None:
+    """Replace all data with that of the deployment's --load. Raises UpError and click.Abort."""
+    state_dir = find_running(selector)
+    target = state_dir.ask("describe-target")
+    files = target["initial_files"]
+    for path in filter(_is_stream, files):
+        raise UpError(
+            f"No data was changed, because --load {path} cannot be read again. Start `up` with a file."
+        )
+    if not is_confirmed:
+        _confirm_reset(state_dir, target)
+    if files:
+        parcel, summary = _read(files, target, target["load_options"])
+    else:
+        parcel, summary = Parcel([], []), "Nothing was loaded, as `up` was started without --load."
+    deletion, *notes = _write(state_dir, target, parcel, is_reset=True)
+    _print([deletion, summary, *notes])
+
+
+def _is_stream(path: str) -> bool:
+    """Return whether a path is standard input or a pipe. In this process, it would be another one."""
+    if path in ("-", "/dev/stdin") or path.startswith(("/dev/fd/", "/proc/self/")):
+        return True
+    return os.path.exists(path) and not (os.path.isfile(path) or os.path.isdir(path))
+
+
+def _confirm_reset(state_dir: StateDirectory, target: Mapping[str, Any]) -> None:
+    """Say what a reset does, and ask the user. Raises UpError unless the answer is yes."""
+    cluster = state_dir.find()
+    if cluster is None:
+        raise UpError("The deployment has stopped.")
+    title = f"the deployment {cluster.name}".rstrip()
+    plan = f"This deletes all data of {title} of {cluster.started_in} ({cluster.details['startup_nodes'][0]})"
+    if files := target["initial_files"]:
+        plan += f", and loads {', '.join(files)}"
+    complain(f"{plan}. {'A safety copy is made first' if target['is_kept'] else 'It cannot be undone'}.")
+    if not sys.stdin.isatty():
+        raise UpError("No data was changed. Without a terminal, `reset` needs --yes.")
+    if not click.confirm("Reset the data?", err=True):
+        raise UpError("No data was changed.")
+
+
+def _read(files: Sequence[str], target: Mapping[str, Any], options: Mapping[str, Any]) -> tuple[Parcel, str]:
+    """Read the files for the nodes of `target`, and return their data and a summary. Raises UpError."""
+    config = pickle.loads(base64.b64decode(target["config"]))
+    now_ms = time.time_ns() // 1_000_000
+
+    async def read() -> tuple[Parcel, str]:
+        progress = StartProgress(complain, title="Loading")
+        reader = InitialDataReader(config, now_ms, progress.show_loading, DeploymentSpec(**options))
+        data, summary = await reader.read(files)
+        with PAUSE:
+            return Parcel.pack(data), summary
+
+    try:
+        return asyncio.run(read())
+    except InitialDataError as error:
+        raise UpError(f"{error}\nNo data was changed.") from None
+
+
+def _write(
+    state_dir: StateDirectory, target: Mapping[str, Any], parcel: Parcel, *, is_reset: bool
+) -> list[str]:
+    with state_dir.mailbox.attach(pickle.dumps(parcel)) as name:
+        try:
+            return list(state_dir.ask("write-data", target["pid"], name, is_reset))
+        except KeyboardInterrupt:
+            complain("Interrupted. If the nodes have begun to write the data, they finish that.")
+            raise
+
+
+def _print(lines: Sequence[str]) -> None:
+    print(printable("\n".join(lines)))

@@ -1,0 +1,1 @@
+"""`keys`, `load` and `reset` in the process of `up`. They call the nodes without a client connection."""

@@ -1,0 +1,153 @@
+"""`cli`, `keys`, `load` and `reset` on running deployments, from a subfolder of the project."""
+
+import io
+import json
+import os
+import sys
+import threading
+
+import pytest
+import redis
+
+from pyredis_cluster.cli.main import main
+from pyredis_cluster.cli.up.background.selection import list_detached_clusters
+from tests.support.program import wait_until
+from tests.support.project import KILL, listens, new_project
+
+pytestmark = pytest.mark.level(2)
+
+SEED = "SET a 1 EX 7300\nHSET b name Ann\nRPUSH c x y\n"
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    with new_project(tmp_path, monkeypatch) as made:
+        (made.folder / "seed.redis").write_text(SEED)
+        (made.folder / "src").mkdir()
+        monkeypatch.chdir(made.folder / "src")
+        yield made
+
+
+@pytest.fixture
+def run(capsys, monkeypatch):
+    def call(line, code=0, stdin="", *, is_terminal=False):
+        stream = io.TextIOWrapper(io.BytesIO(stdin.encode()))
+        stream.isatty = lambda: is_terminal
+        monkeypatch.setattr(sys, "stdin", stream)
+        actual_code = main(line.split())
+        output = "".join(capsys.readouterr())
+        assert actual_code == code, output
+        return output
+
+    return call
+
+
+def names(run):
+    return [entry["key"] for entry in json.loads(run("keys --json"))]
+
+
+def test_keys_describes_each_key_without_touching_it(project, run):
+    (project.folder / "seed.redis").write_text(f'{SEED}SELECT 2\nSET "\\x1b[2J\\xff" x\n')
+    project.run(f"up -d --standalone --port {project.port} --load seed.redis --maxmemory-policy allkeys-lfu")
+    node = f"127.0.0.1:{project.port}"
+    with redis.Redis(port=project.port) as client:
+        frequency = client.object("freq", "b")
+        client.config_resetstat()
+        assert [line.split() for line in run("keys").splitlines()] == [
+            ["DB", "TYPE", "TTL", "SIZE", "NODE", "KEY"],
+            ["0", "string", "2h01m", "1", "byte", node, "a"],
+            ["0", "hash", "-", "1", "field", node, "b"],
+            ["0", "list", "-", "2", "items", node, "c"],
+            ["2", "string", "-", "1", "byte", node, '"\\x1b[2J\\xff"'],
+        ]
+        assert list(client.info("commandstats")) == ["cmdstat_config|resetstat"]
+        assert client.info("stats")["keyspace_hits"] == 0
+        assert client.object("freq", "b") == frequency
+    assert json.loads(run("keys [b]* --json")) == [
+        {"key": "b", "db": 0, "type": "hash", "ttl_ms": None, "size": 1, "unit": "field", "node": node}
+    ]
+    assert json.loads(run("keys *J? --json"))[0]["key_hex"] == "1b5b324aff"
+    assert run("keys x*") == "No key matches x*.\n"
+
+
+def test_reset_asks_first_and_keeps_a_copy_even_without_save_points(project, run):
+    (project.folder / "pyredis-cluster.toml").write_text(
+        f'standalone = true\nport = {project.port}\ndir = "data"\nload = "seed.redis"\nsave = ""'
+    )
+    assert "Loaded 3 keys" in project.run("up -d").stdout
+    assert "Loaded" not in project.run("up -d").stdout
+    run("cli set mine 1")
+    assert "needs --yes" in run("reset", code=1, stdin="y\n")
+    assert "No data was changed" in run("reset", code=1, stdin="\n", is_terminal=True)
+    (project.folder / "seed.redis").write_text("SET new 1\nNOPE\n")
+    assert "seed.redis, line 2" in run("reset --yes", code=1)
+    assert "seed.redis, line 2" in run("load ../seed.redis", code=1)
+    assert names(run) == ["a", "b", "c", "mine"]
+
+    (project.folder / "seed.redis").write_text("SET new 1\n")
+    assert "Deleted 4 keys." in run("reset", stdin="y\n", is_terminal=True)
+    assert names(run) == ["new"]
+    run("down")
+    copy = run("restore").splitlines()[1].split()[0]
+    run(f"restore {copy}")
+    project.run("up -d")
+    assert names(run) == ["a", "b", "c", "mine"]
+    run("reset --yes")
+    assert names(run) == ["new"]
+
+
+def test_a_cluster_with_a_password_and_tls_keeps_loaded_data_after_a_crash(project, run, monkeypatch):
+    up = f"up -d --replicas 0 --port {project.port} --dir data --tls --requirepass secret"
+    project.run(up)
+    monkeypatch.setenv("REDISCLI_AUTH", "of another server")
+    assert run("cli set a old") + run("cli set b old") == "OK\nOK\n"
+    assert "Replaced 1 key" in run("load -", stdin="SET a new\nSET c new\n")
+
+    [cluster] = list_detached_clusters()
+    os.kill(cluster.pid, KILL)
+    wait_until(lambda: not list_detached_clusters() and not listens(project.port))
+    project.run(up)
+    assert [run(f"cli get {key}") for key in "abc"] == ["new\n", "old\n", "new\n"]
+
+    run(f"node kill {project.port}")
+    assert f"127.0.0.1:{project.port} is down" in run("reset --yes", code=1)
+    listing = run("keys", code=1)
+    assert listing.count("string") == 2
+    assert "The list is incomplete. No primary is available for slots 0-5460." in listing
+
+
+def test_the_data_goes_to_the_new_primary_and_its_replica_while_a_client_writes(project, run):
+    port = project.port
+    project.run(f"up -d --standalone --replicas 2 --processes --port {port} --load seed.redis")
+    run(f"node kill {port}")
+    assert "No primary is available" in run("cli ping", code=1)
+    with redis.Redis(port=port + 1) as replica, redis.Redis(port=port + 2) as primary:
+        primary.replicaof("no", "one")
+        replica.replicaof("127.0.0.1", port + 2)
+        wait_until(lambda: replica.info("replication")["master_link_status"] == "up")
+        assert run("cli set b changed") == "OK\n"
+        is_done = threading.Event()
+
+        def write():
+            while not is_done.wait(0.001):
+                primary.incr("counter")
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            run("load -", stdin="SET extra 1")
+            assert replica.get("extra") == b"1"
+            notes = run("reset --yes").splitlines()[2:]
+        finally:
+            is_done.set()
+            writer.join()
+        assert notes == [f"127.0.0.1:{port} is down. It gets the data when it syncs with its primary."]
+        assert (replica.get("extra"), replica.hgetall("b")) == (None, {b"name": b"Ann"})
+
+
+def test_nothing_is_written_while_a_slot_is_being_moved(project, run):
+    project.run(f"up -d --primaries 2 --replicas 0 --port {project.port}")
+    with redis.Redis(port=project.port) as source, redis.Redis(port=project.port + 1) as target:
+        source.execute_command("CLUSTER SETSLOT", 0, "MIGRATING", target.execute_command("CLUSTER MYID"))
+    assert "are being moved" in run("load ../seed.redis", code=1)
+    assert names(run) == []
