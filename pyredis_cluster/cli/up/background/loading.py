@@ -89,8 +89,8 @@ def _read(files: Sequence[str], target: Mapping[str, Any], options: Mapping[str,
 
     async def read() -> tuple[Parcel, str]:
         progress = StartProgress(complain, title="Loading")
-        reader = InitialDataReader(config, now_ms, progress.show_loading, DeploymentSpec(**options))
-        data, summary = await reader.read(files)
+        spec = DeploymentSpec(load=files, **options)
+        data, summary = await InitialDataReader(config, now_ms, progress.show_loading, spec).read(files)
         with PAUSE:
             return Parcel.pack(data), summary
 

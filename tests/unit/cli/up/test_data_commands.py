@@ -70,6 +70,16 @@ def test_keys_describes_each_key_without_touching_it(project, run):
     assert run("keys x*") == "No key matches x*.\n"
 
 
+def test_load_has_its_own_options_and_reset_those_of_up(project, run):
+    (project.folder / "seed.redis").write_text("SET a 1\nNOPE\nSELECT 2\nSET b 1\n")
+    project.run(f"up -d --standalone --port {project.port} --load seed.redis --load-db 2 --load-skip-errors")
+    assert "line 2" in run("load ../seed.redis", code=1)
+    assert "1 command failed" in run("load ../seed.redis --load-db 0 --load-skip-errors --load-fresh-ttls")
+    assert names(run) == ["a", "b"]
+    run("reset --yes")
+    assert (names(run), run("cli get b")) == (["b"], "1\n")
+
+
 def test_reset_asks_first_and_keeps_a_copy_even_without_save_points(project, run):
     (project.folder / "pyredis-cluster.toml").write_text(
         f'standalone = true\nport = {project.port}\ndir = "data"\nload = "seed.redis"\nsave = ""'
