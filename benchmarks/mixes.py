@@ -20,7 +20,7 @@ from benchmarks.contenders import Contender, cpu_s, program_named
 from benchmarks.report import machine
 from benchmarks.side_by_side import baseline_option, runs_option
 from tests.support.servers import OURS
-from tests.support.wire import encode
+from tests.support.wire import RawClient, encode
 
 Mix = Callable[[int, int], list[str]]
 """Given a serial number and a random one below 1,000, returns the requests of one step of an application."""
@@ -131,25 +131,26 @@ def batches(mix: Mix, pipeline: int) -> Iterator[bytes]:
         yield b"".join(encode(line.split()) for line in islice(lines, pipeline))
 
 
-def cpu_us(contender: Contender, mix: Mix, pipeline: int, requests: int) -> float:
+def cpu_us(pid: int, port: int, mix: Mix, pipeline: int, requests: int, client_name: bytes = b"") -> float:
     """Microseconds of the server's CPU for each request of a mix. Raises ReplyError for an error reply."""
-    server = contender.server
-    with server.connect() as client:
+    with RawClient(port) as client:
         client.pipeline(PREPARATION)
     wire = list(islice(batches(mix, pipeline), requests // pipeline))
     reader = hiredis.Reader(notEnoughData=NotImplemented)
-    with socket.create_connection(("127.0.0.1", server.port)) as connection:
-        before_s = cpu_s(server.pid)
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.sendall(encode(["CLIENT", "SETNAME", client_name]))
+        connection.recv(len(b"+OK\r\n"))
+        before_s = cpu_s(pid)
         for batch in wire:
             connection.sendall(batch)
             for _ in range(pipeline):
                 while (reply := reader.gets()) is NotImplemented:
                     if not (data := connection.recv(1 << 16)):
-                        raise ConnectionError(f"{contender.label} has closed the connection")
+                        raise ConnectionError(f"the server on port {port} has closed the connection")
                     reader.feed(data)
                 if isinstance(reply, hiredis.ReplyError):
                     raise reply
-        return (cpu_s(server.pid) - before_s) / (len(wire) * pipeline) * 1e6
+        return (cpu_s(pid) - before_s) / (len(wire) * pipeline) * 1e6
 
 
 @click.command()
@@ -165,7 +166,13 @@ def main(baseline: str, runs: int, subject: str, requests: int) -> None:
         for pipeline in (1, 16):
             ratios = []
             for name, mix in MIXES.items():
-                rounds = [[cpu_us(each, mix, pipeline, requests) for each in contenders] for _ in range(runs)]
+                rounds = [
+                    [
+                        cpu_us(each.server.pid, each.server.port, mix, pipeline, requests)
+                        for each in contenders
+                    ]
+                    for _ in range(runs)
+                ]
                 theirs, ours = map(statistics.median, zip(*rounds, strict=True))
                 ratios.append(ours / theirs)
                 click.echo(f"| {name} | {pipeline} | {theirs:.2f} | {ours:.2f} | {ours / theirs:.1f} |")

@@ -26,7 +26,7 @@ from pyredis_cluster.deployment.options.declaration import list_options, omit
 from pyredis_cluster.deployment.options.spec import PythonSpec
 from pyredis_cluster.deployment.time.clock import Clock
 from pyredis_cluster.diagnosis.event_kinds import KINDS
-from pyredis_cluster.testing import plugin
+from pyredis_cluster.testing import TrafficLine, TrafficRecording, plugin
 from pyredis_cluster.testing.fixtures.ini import SPECS
 from pyredis_cluster.testing.handles import (
     awaitable,
@@ -124,6 +124,9 @@ def reference() -> str:
     for title, types in _HANDLES.items():
         parts += _section(title, *types)
     parts += ["## `Event`", _text(Event), _event_kinds()]
+    parts += ["## `TrafficRecording`", _text(TrafficRecording)]
+    parts += _members("TrafficRecording", TrafficRecording, "commands", "lines", "round_trips")
+    parts += ["## `TrafficLine`", _text(TrafficLine)]
     parts += _simulated_world()
     rows = ((f"`{name}`", text) for name, text in _EXCEPTIONS.items())
     parts += ["## Exceptions", _ABOUT_EXCEPTIONS, table(("exception", "when it is raised"), rows)]

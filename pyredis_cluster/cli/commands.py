@@ -28,6 +28,7 @@ from pyredis_cluster.cli.selector_options import (
     read_selector,
     selector_options,
 )
+from pyredis_cluster.cli.traffic import traffic
 from pyredis_cluster.cli.up.errors import UpError
 from pyredis_cluster.cli.up.request.arguments import read_arguments, spec_options
 from pyredis_cluster.cli.up.request.reading import (
@@ -185,6 +186,7 @@ def node(
 program.add_command(keys)
 program.add_command(load)
 program.add_command(reset)
+program.add_command(traffic)
 
 
 @program.command()

@@ -138,17 +138,15 @@ def _client_tls_options(config: Config) -> TlsOptions | None:
 def _check_node(port: int, settings: _ConnectionSettings) -> str:
     """Return why the node on `port` does not serve clients, or an empty text if it does."""
     user, password = settings.login
-    if user:
-        login = ["AUTH", user, password]
-    elif password:
-        login = ["AUTH", password]
-    else:  # A server with token users lets our tools in by their name.
-        login = ["CLIENT", "SETNAME", TOOL_NAME.decode()]
+    # The name keeps the check out of the traffic record. A server with token users takes it for a login.
+    requests = [["CLIENT", "SETNAME", TOOL_NAME.decode()], *map(str.split, _COMMANDS)]
+    if user or password:
+        requests.insert(0, ["AUTH", user, password] if user else ["AUTH", password])
     tls = settings.tls if settings.tls_port in (0, port) else None
     try:
         with socket.create_connection((settings.host, port), LIMIT_S) as tcp_socket:
             connection = tcp_socket if tls is None else tls.wrap(tcp_socket)
-            _, ping_reply, cluster_info = _send_requests(connection, [login, *map(str.split, _COMMANDS)])
+            *_, ping_reply, cluster_info = _send_requests(connection, requests)
             connection.close()
     except (OSError, UsageError) as error:
         return getattr(error, "strerror", None) or str(error)

@@ -11,6 +11,7 @@ SUBCOMMANDS = {
     "up": "Start a local cluster, or a primary with replicas and sentinels.",
     "down": "Stop the servers that `up` started.",
     "logs": "Show what those servers have logged.",
+    "traffic": "Show the recent requests on all of them, or the history of a key.",
     "ps": "List the deployments that are running.",
     "node": "Stop, kill, start, restart, pause or resume one of their nodes.",
     "keys": "List their keys, with type, TTL, size and node.",

@@ -27,6 +27,7 @@ class LocalClient(NoConnection):
         self._reader = hiredis.Reader()
         self._session = session = server.state.open_session(self)
         session.address = _ADDRESS
+        session.recorder = None
         session.is_authenticated = True
         if not session.user.allows_everything:
             session.user = server.state.users.superuser

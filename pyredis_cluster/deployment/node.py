@@ -25,6 +25,7 @@ from pyredis_cluster.deployment.events.timeline import Timeline, observe
 from pyredis_cluster.deployment.faults import NodeFaults
 from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
 from pyredis_cluster.deployment.sentinel_access import check_sentinel_client
+from pyredis_cluster.execution.monitoring.recorder import Recorder
 from pyredis_cluster.interpreter import real_time
 from pyredis_cluster.server.errors import StartError, StateError
 from pyredis_cluster.server.storage.load_at_start import keep_loading
@@ -221,6 +222,30 @@ class LocalNode(ABC):
             self._server.state.observer = None
             if timeline is not None:
                 observe(self._server, timeline, self.address)
+        self._update_recorder()
+
+    @final
+    def set_recording(self, on: bool) -> None:
+        """Start or stop passing the node's traffic to its timeline, also after a restart."""
+        if self._timeline is not None:
+            self._timeline.is_recording = on  # A node in its own process has its own timeline.
+        self._update_recorder()
+
+    def _update_recorder(self) -> None:
+        if self._server is None:
+            return
+        state, timeline = self._server.state, self._timeline
+        if timeline is None or not timeline.is_recording:
+            if state.recorder is not None:
+                state.recorder.close()
+        elif state.recorder is None:
+            Recorder(state, self.address, timeline.keep_traffic)
+
+    @final
+    def pass_on_traffic(self) -> None:
+        """Pass on the traffic that the node has recorded so far, without the usual delay."""
+        if self._server is not None and self._server.state.recorder is not None:
+            self._server.state.recorder.seal()
 
     def _record_event(self, kind: str, **fields: str | float) -> None:
         if self._timeline is not None:
@@ -228,6 +253,8 @@ class LocalNode(ABC):
 
     def _record_start(self, server: Server) -> None:
         self._record_event("started", version=title_of(server.config.version))
+        if server.state.recorder is not None and not server.config.is_sentinel:
+            server.state.recorder.note_keys("started", 0, [], 0)
 
     @final
     def prepare(self) -> Server:
@@ -258,6 +285,7 @@ class LocalNode(ABC):
         server.shows_logo = server.config.flag("always-show-logo")
         server.stopping.start_again = self._start_after
         server.stopping.on_stop.append(lambda: self._record_event("stopped"))
+        server.stopping.on_stop.append(self.pass_on_traffic)
         self.cuts.apply(server)
         self.report_to(self._timeline)
         return server
@@ -332,6 +360,7 @@ class LocalNode(ABC):
         self._cancel_restart()
         if self.is_up:
             self._before_kill()
+            self.pass_on_traffic()
             self.server.stopping.kill()
             self._record_event("killed")
         self._drop_server()

@@ -12,8 +12,8 @@ Happening = tuple[str, Fields]
 
 EventKind = Literal[
     "started", "stopped", "killed", "paused", "resumed", "reset", "safety_copy", "error_reply",
-    "client_closed", "token_refused", "token_shortened", "module_missing", "key_evicted", "fault_began",
-    "fault_ended", "request_hit", "expired_early", "endpoint_moved",
+    "client_closed", "token_refused", "token_shortened", "module_missing", "key_evicted", "flushed",
+    "fault_began", "fault_ended", "request_hit", "expired_early", "endpoint_moved",
     "full_sync_began", "full_sync_ended", "keys_lost", "replicated_command_refused",
     "met", "forgot", "suspected", "marked_failed", "heard_again", "asked_for_votes", "voted",
     "became_primary", "became_replica", "slots_gained", "slots_lost", "slot_migrating", "slot_importing",
@@ -52,6 +52,10 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "key_evicted": (
         "evicts a key under {policy}, such as {key}",
         "The server has reached `maxmemory`. `count` is the number of keys, and `key` the first of them.",
+    ),
+    "flushed": (
+        "loses {key_count} key(s) to {command} from {client}",
+        "A client has sent FLUSHALL or FLUSHDB. Only while traffic is recorded, as under `up`.",
     ),
     "fault_began": (
         "fault {number} begins: {fault}",

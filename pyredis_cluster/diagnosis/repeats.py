@@ -23,6 +23,8 @@ _QUIET_S: Final = 60
 _MOST_SERIES: Final = 10_000
 
 _SUBJECTS: Final[dict[str, tuple[str, ...]]] = {
+    "error_reply": ("command", "code"),
+    "flushed": ("command",),
     "client_closed": ("reason",),
     "token_refused": ("user",),
     "token_shortened": ("user",),
@@ -48,7 +50,7 @@ _SUBJECTS: Final[dict[str, tuple[str, ...]]] = {
 }
 """The kinds that repeat by themselves, with the fields that are equal within a series. Others may vary."""
 
-_MERGED_AT_ONCE: Final = frozenset({"key_evicted", "replicated_command_refused"})
+_MERGED_AT_ONCE: Final = frozenset({"error_reply", "key_evicted", "replicated_command_refused"})
 _CHANNELS_WITH_EPOCH: Final = ("+new-epoch", "+vote-for-leader")
 
 

@@ -23,6 +23,8 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
     "became_replica": ("becomes a replica of {primary}", ""),
     "keys_lost": ("loses {key_count} key(s) in a full sync", "bad"),
     "key_evicted": ("evicts a key under {policy}, such as {key}", "warn"),
+    "flushed": ("loses {key_count} key(s) to {command} from {client}", "warn"),
+    "error_reply": ("refuses {command}: {message}[: {keys}]", "warn"),
     "slots_gained": ("takes over slots {slots}", ""),
     # The channels of sentinels.
     "+sdown": ("suspects {peer}: no reply in time", "warn"),

@@ -61,7 +61,7 @@ class Call:
     def with_errors(self, argv: list[bytes], replies: list[Reply]) -> list[Reply]:
         """Count the errors among the elements of a reply, and return `replies`. The call fails only once."""
         for number, error in enumerate(each for each in replies if isinstance(each, CommandError)):
-            self.server.count_error(self.server.table.find(argv), error, is_further=number > 0)
+            self.server.count_error(self.session, self.server.table.find(argv), error, is_further=number > 0)
         return replies
 
     def signal_ready(self, key: bytes) -> None:

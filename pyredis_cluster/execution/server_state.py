@@ -53,7 +53,7 @@ from pyredis_cluster.keyspace.types.sizes import strings_bytes
 from pyredis_cluster.module_finder import modules_of
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.reply import Reply
-from pyredis_cluster.version import DEFAULT, Version, has, is_valkey
+from pyredis_cluster.version import DEFAULT, TOOL_NAME, Version, has, is_valkey
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -75,6 +75,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.snapshots import Snapshots
     from pyredis_cluster.execution.maintenance.notifier import Notifier
     from pyredis_cluster.execution.monitoring.hot_keys import HotKeys
+    from pyredis_cluster.execution.monitoring.recorder import Recorder
     from pyredis_cluster.execution.tokens.logins import TokenLogins
     from pyredis_cluster.execution.valkey.state import ValkeyState
     from pyredis_cluster.protocol.slots import ServedSlots
@@ -255,6 +256,8 @@ class ServerState:
         """Called for each error while commands from a primary or an AOF run, since these must not fail."""
         self.observer: Observer | None = None
         """Gets the events of this server, in tests."""
+        self.recorder: Recorder | None = None
+        """None unless the traffic is recorded, as under `up`."""
         self.interceptors: tuple[Interceptor, ...] = ()
         self.intercepted: Proceed = Session.execute_with_faults
         """Passes a request through all `interceptors`, the last one first, and then runs it."""
@@ -358,6 +361,7 @@ class ServerState:
     def open_session(self, connection: Connection) -> Session:
         """Create a session for a new client. The caller sets its addresses."""
         session = self._session_class(self, connection, self.new_session_id())
+        session.recorder = self.recorder
         self.sessions[session.id] = session
         self.statistics.connections_received += 1
         self.authentication.begin(session)
@@ -589,7 +593,13 @@ class ServerState:
         self.slowlog.note(session, argv, elapsed_ns)
 
     def count_error(
-        self, entry: Entry | None, error: CommandError, *, is_custom: bool = False, is_further: bool = False
+        self,
+        client: Client,
+        entry: Entry | None,
+        error: CommandError,
+        *,
+        is_custom: bool = False,
+        is_further: bool = False,
     ) -> None:
         """Count the error reply of a command that has run.
 
@@ -597,28 +607,30 @@ class ServerState:
         """
         if entry is not None and not is_further:
             entry.failed_calls += 1
-        self._count_error_code(entry, error, is_custom=is_custom)
+        self._count_error_code(client, entry, error, is_custom=is_custom)
 
-    def count_unblocking(self, entry: Entry, error: CommandError) -> None:
+    def count_unblocking(self, client: Client, entry: Entry, error: CommandError) -> None:
         """Count the error that ends the wait of a blocked client, in the way of the emulated version."""
         if has(self.version, "valkey-8.1.0"):
-            self.count_rejection(entry, error)
+            self.count_rejection(client, entry, error)
         else:
             since = "7.0.0" if error.message.endswith(b"CLIENT UNBLOCK") else "7.2.0"
-            self.count_error(entry if has(self.version, since) else None, error)
+            self.count_error(client, entry if has(self.version, since) else None, error)
 
-    def count_rejection(self, entry: Entry | None, error: CommandError) -> None:
+    def count_rejection(self, client: Client, entry: Entry | None, error: CommandError) -> None:
         """Count the error reply of a command that was refused before it ran."""
         if entry is not None:
             entry.rejected_calls += 1
-        self._count_error_code(entry, error)
+        self._count_error_code(client, entry, error)
 
-    def _count_error_code(self, entry: Entry | None, error: CommandError, *, is_custom: bool = False) -> None:
+    def _count_error_code(
+        self, client: Client, entry: Entry | None, error: CommandError, *, is_custom: bool = False
+    ) -> None:
         statistics = self.statistics
         statistics.total_error_replies += 1
         if self.on_error is not None:
             self.on_error(entry, error)
-        elif self.observer is not None:
+        elif self.observer is not None and client.name != TOOL_NAME:
             self.observer.error_replied(entry, error)
         code, errors = error.code, statistics.errors
         # Valkey limits the number of codes only for the errors of scripts, Redis from 7.4 on for all.

@@ -42,6 +42,7 @@ from pyredis_cluster.warm_up import NOTICEABLE_NS
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.interfaces.connection import Connection
+    from pyredis_cluster.execution.monitoring.recorder import Recorder
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.transaction import Transaction
     from pyredis_cluster.execution.waiting.blocking import Blocked
@@ -62,7 +63,9 @@ class Session(Client):
         "call",
         "deny_blocking",
         "pending",
+        "recorder",
         "retrying",
+        "round_trips",
         "server",
         "transaction",
         "uncounted_pieces",
@@ -84,6 +87,10 @@ class Session(Client):
         self.deny_blocking = False
         self.pending: deque[Request] = deque()
         """Requests that arrived while the session could not run any."""
+        self.recorder: Recorder | None = None
+        """Notes the requests while traffic is recorded; None for our own clients."""
+        self.round_trips = 0
+        """How often the client has had all its requests answered, while they were recorded."""
 
     def execute(self, requests: list[Request]) -> None:
         """Run requests in order and add the replies to `out`.
@@ -101,7 +108,7 @@ class Session(Client):
         self.last_interaction_ms = server.now_ms
         output_bytes = 0
         waiting = iter(requests)
-        for argv in waiting:
+        for argv in waiting if self.recorder is None else self.recorder.watch(self, waiting):
             entry = direct_entry(self, argv)
             if entry is None:
                 if self.gate & GATE_HOLD:
@@ -134,8 +141,7 @@ class Session(Client):
             started_ns = finished_ns
             if output_bytes > OUTPUT_PAUSE_BYTES:
                 self.output_paused(argv, reply)
-                self._postpone(list(waiting))
-                break
+                self._postpone(list(waiting))  # This ends the loop.
         if server.propagation.batch:
             server.propagation.writers[self] = None
 
@@ -162,7 +168,7 @@ class Session(Client):
             out.append(b"$-1\r\n" if self.resp == 2 else b"_\r\n")
             return 0
         if type(reply) is CommandError:
-            self.server.count_error(entry, reply)
+            self.server.count_error(self, entry, reply)
         pieces = len(out)
         encode_into(out.append, reply, self.resp)
         added = len(out) - pieces
@@ -178,6 +184,10 @@ class Session(Client):
     def _postpone(self, requests: list[Request]) -> None:
         if not self.is_closing:
             self.pending.extend(requests)
+
+    @property
+    def client(self) -> Session:
+        return self
 
     @property
     def may_cross_slots(self) -> bool:
@@ -299,12 +309,14 @@ class Session(Client):
         elif blocked.is_logged_at_end and blocked.elapsed_ns >= self.server.slow_ns:
             self.server.note_slow(self, blocked.argv, blocked.elapsed_ns)
         if isinstance(reply, CommandError):
-            self.server.count_unblocking(blocked.entry, reply.drop_frames())  # As in `execute`.
+            self.server.count_unblocking(self, blocked.entry, reply.drop_frames())  # As in `execute`.
         self._end_wait(reply)
 
     def _end_wait(self, reply: Reply) -> None:
         server = self.server
         server.blocking.release(self)
+        if self.recorder is not None:
+            self.recorder.note_end_of_wait(self, reply)
         self.blocked = None
         self.set_gate(GATE_BLOCKED, False)
         self.reply(reply)
@@ -330,4 +342,8 @@ class Session(Client):
         self.is_closing = True
         self.set_gate(GATE_CLOSING, True)
         self.pending.clear()
+        if self.recorder is not None:
+            self.recorder.note_end_of_wait(self, NO_REPLY)
+        if self.transaction is not None:
+            self.transaction.note_unless_run()
         self.server.forget_session(self)

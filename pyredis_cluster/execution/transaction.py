@@ -38,6 +38,8 @@ class Transaction:
         self._summed = 0
         """The number of queued requests that `queued_bytes` has already added up."""
         self._summed_bytes = 0
+        self._noted = 0
+        """The number of queued requests that `note_unless_run` has already noted."""
         self.is_doomed = False
         self.execution: Execution | None = None
         """The execution of the transaction, after EXEC."""
@@ -52,6 +54,7 @@ class Transaction:
     def queue(self, entry: Entry, argv: list[bytes]) -> None:
         """Queue a request for EXEC. Does nothing if EXEC will fail anyway."""
         if self.is_doomed or self._session.is_dirty_cas:
+            self.note_unless_run(argv)
             return
         command = entry.command
         if command.flags_of is not None:
@@ -110,9 +113,18 @@ class Transaction:
         self._summed = len(self.requests)
         return self._summed_bytes
 
+    def note_unless_run(self, *others: list[bytes]) -> None:
+        """If traffic is recorded, note that the queued requests and the `others` will never run."""
+        if (recorder := self._session.recorder) is not None and self.execution is None:
+            for argv in [*(argv for _, argv in self.requests[self._noted :]), *others]:
+                recorder.note_discarded(self._session, argv)
+            self._noted = len(self.requests)
+
     def discard(self) -> None:
         """End the transaction without running it, and forget the watched keys."""
         session = self._session
+        if session.recorder is not None:
+            self.note_unless_run()
         session.transaction = None
         if self._counted:
             self.release_memory()
@@ -178,7 +190,9 @@ class Execution:
     def _refusal(self, entry: Entry, argv: list[bytes]) -> CommandError | None:
         refusal = refusal_in_exec(self._session, entry.command, argv)
         if refusal is not None:
-            self._session.server.count_error(None, refusal)
+            self._session.server.count_error(self._session, None, refusal)
+            if self._session.recorder is not None:
+                self._session.recorder.note_nested(self._session, argv, refusal, 0)
         return refusal
 
     def _take(self, reply: Reply) -> None:

@@ -240,6 +240,8 @@ class Database:
         is_lazy = keyspace.lazy_free.expire
         keyspace.lazy_free.note(self.discard(key), lazily=is_lazy)
         keyspace.expired_keys += 1
+        if keyspace.note_expiry is not None:
+            keyspace.note_expiry("expired", self.index, [key])
         if keyspace.propagate is not None:
             keyspace.propagate(self.index, [deletion(lazily=is_lazy), key])
         if keyspace.observer is not None:

@@ -136,6 +136,8 @@ class TimedDatabase(Database):
         for field in fields:
             value.delete(field)
         keyspace.expired_fields += len(fields)
+        if keyspace.note_expiry is not None:
+            keyspace.note_expiry("fields_expired" if len(value) else "expired", self.index, [key])
         self._report_expired(key, value, fields)
         self.delete_if_empty(key, value)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol
 
 from pyredis_cluster.keyspace.chores import Chores
 from pyredis_cluster.keyspace.database import Database
@@ -97,6 +97,7 @@ class Keyspace:
         "listener",
         "lru_clock",
         "misses",
+        "note_expiry",
         "now_ms",
         "observer",
         "on_write",
@@ -175,6 +176,10 @@ class Keyspace:
         self.listener: KeyListener | None = None
         """Is told of every change of a key, even of those that publish no event."""
         self.observer: ChangeObserver | None = None
+        self.note_expiry: Callable[[Literal["expired", "fields_expired"], int, list[bytes]], None] | None = (
+            None
+        )
+        """Gets the database and the key of each expiry, while traffic is recorded."""
         self.field_observer: Callable[[int, bytes, bytes, Sequence[bytes]], None] | None = None
         """If set, is called with database, key, event and fields after each event of a hash."""
         self.propagate: Callable[[int, list[bytes]], None] | None = None

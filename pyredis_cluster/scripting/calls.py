@@ -139,6 +139,7 @@ class ScriptSession(Session):
         self.fieldsets.clear()
         self.obeys = caller.obeys
         self.tracking = caller.tracking
+        self.recorder = caller.recorder
         self._is_ordinary = caller.user.allows_everything
         if self.server.cluster is not None:
             self._is_ordinary = False
@@ -190,7 +191,7 @@ class ScriptSession(Session):
                 entry.failed_calls += 1
             return
         # Count only one failed call for the request, however many errors its reply contains.
-        self.server.count_error(None if run.has_failed else entry, error, is_custom=True)
+        self.server.count_error(run.caller, None if run.has_failed else entry, error, is_custom=True)
         run.has_failed = True
 
     def execute_for_script(self, argv: Request) -> Reply:
@@ -213,7 +214,9 @@ class ScriptSession(Session):
             entry = server.table.find(argv)
             refusal = self._refusal(run, entry, argv)
             if refusal is not None:
-                server.count_rejection(entry, refusal)
+                server.count_rejection(run.caller, entry, refusal)
+                if self.recorder is not None:
+                    self.recorder.note_nested(self, argv, refusal, 0)
                 return server.worded_error(refusal)
             assert entry is not None
         elif entry.is_write:

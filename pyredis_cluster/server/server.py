@@ -758,7 +758,7 @@ def commands_of(config: Config) -> Mapping[bytes, Command]:
 
         commands = with_additions(commands, [maintenance], config.version)
     if config.text("enable-fault-command") != "no":
-        from pyredis_cluster.commands.fault import control, nodes, notify, tokens  # noqa: F401
+        from pyredis_cluster.commands.fault import control, nodes, notify, tokens, traffic  # noqa: F401
         from pyredis_cluster.commands.fault.replies import fault
 
         return ChainMap(fault.commands, cast("dict[bytes, Command]", commands))

@@ -13,6 +13,8 @@ from pyredis_cluster.own_modules import lazy_exports
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.errors import ConfigFileError as ConfigFileError
+    from pyredis_cluster.deployment.traffic.lines import TrafficLine as TrafficLine
+    from pyredis_cluster.deployment.traffic.recording import TrafficRecording as TrafficRecording
     from pyredis_cluster.protocol.errors import CommandError as CommandError
     from pyredis_cluster.server.errors import StartError as StartError
     from pyredis_cluster.testing.handles.awaitable import AwaitableCluster as AwaitableCluster
@@ -44,6 +46,8 @@ _MODULES = {
     "ClusterNode": "testing.servers.cluster_node",
     "Node": "testing.servers.node",
     "SimulatedWorld": "testing.simulation.world",
+    "TrafficLine": "deployment.traffic.lines",
+    "TrafficRecording": "deployment.traffic.recording",
     "CommandError": "protocol.errors",
     "ConfigFileError": "config.errors",
     "DeadlockError": "testing.simulation.loop",

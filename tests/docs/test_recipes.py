@@ -27,6 +27,7 @@ DOCUMENTS = (
     "README.md",
     "docs/index.md",
     "docs/getting-started.md",
+    "docs/tasks/a-working-day.md",
     "docs/tasks/choosing-a-version.md",
     "docs/tasks/connecting.md",
     "docs/tasks/failovers.md",

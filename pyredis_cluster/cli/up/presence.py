@@ -117,6 +117,8 @@ class Presence:
             return await self._describe_entry()
         if request[0] == "keys":
             return await list_keys(self._fleet, request[1].encode("latin-1"))
+        if request[0] == "traffic":
+            return await self._fleet.recent_traffic.answer(*request[1:])
         async with self._change_lock:
             if self._fleet.is_stopped:
                 raise UpError("The deployment is stopping.")

@@ -18,7 +18,7 @@ from pyredis_cluster.cli.up.nodes.fleet import Fleet
 from pyredis_cluster.cli.up.options import UpRequest
 from pyredis_cluster.cli.up.presence import Presence
 from pyredis_cluster.cli.up.report import complain, hide_passwords_from_logs, is_stderr_a_terminal
-from pyredis_cluster.deployment.events.timeline import Event
+from pyredis_cluster.deployment.events.timeline import Event, is_routine
 from pyredis_cluster.diagnosis.repeats import is_worth_printing
 
 
@@ -95,6 +95,7 @@ async def _serve(nodes: PreparedNodes, request: UpRequest, announce: Callable[[s
             announce(page_url)
 
     await nodes.start()
+    await fleet.recent_traffic.begin()
     async with _serve_page_if_requested(nodes, request) as page_url, contextlib.AsyncExitStack() as tasks:
         if not fleet.is_stopped:
             announce(page_url)
@@ -146,8 +147,7 @@ def _handle_signals(nodes: PreparedNodes) -> Callable[[str], None]:
 
 
 def _print_event(event: Event) -> None:
-    """Print an event of the nodes. Skip error replies, because the client that got one shows it."""
-    if not event.is_error:
+    if not is_routine(event):
         complain(str(event))
 
 

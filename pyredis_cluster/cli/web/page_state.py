@@ -13,6 +13,7 @@ from pyredis_cluster.cli.web.source import StateCollector
 from pyredis_cluster.cli.web.taps import MessageTaps, NodeMessage
 from pyredis_cluster.cli.web.traffic import Traffic
 from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
+from pyredis_cluster.deployment.events.timeline import is_routine
 from pyredis_cluster.diagnosis.survey import Survey
 from pyredis_cluster.diagnosis.timeline import Entry, TextTimeline
 from pyredis_cluster.diagnosis.wording import counted
@@ -83,8 +84,8 @@ class PageState:
         }
 
     def _on_event(self, event: Event) -> None:
-        """Add a node's event to the page's timeline. Errors are left out."""
-        if event.is_error:
+        """Add a node's event to the page's timeline."""
+        if is_routine(event):
             return
         self.timeline.note(event.node, event.kind, event.fields, time.time())
         if event.kind == "reset":

@@ -46,6 +46,8 @@ def flushslot(call: Call, argv: list[bytes]) -> Reply:
         for key in db.keys_in_slot(slot, len(db.values)):
             call.keyspace.lazy_free.note(db.discard(key), lazily=is_lazy)
             db.changed(key, NOTIFY_GENERIC, b"del")
+            if call.server.recorder is not None:
+                call.server.recorder.note_keys("flushed", db.index, [key], client=call.session.client)
     return OK
 
 

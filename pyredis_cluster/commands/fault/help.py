@@ -137,4 +137,14 @@ TOKEN <user> [LIFETIME <seconds>]
 EVENTS [FIELDS]
     Return the latest events of all nodes, such as failures and votes: as lines,
     or with FIELDS as maps that have the kind and the fields of each event.
+TRAFFIC (START|STOP)
+    Record the requests on all nodes from now on, until STOP or RESET.
+TRAFFIC LIST [<option> ...]
+    Return a line for each of them, and for keys that have gone. Options are:
+    * KEY <pattern>, COMMAND <name>, CLIENT <pattern>, ERRORS, SLOWER-THAN <milliseconds>
+      Only such lines.
+    * FIELDS
+      Return maps instead of lines.
+TRAFFIC ROUND-TRIPS [<option> ...]
+    Return how many round trips these requests have taken.
 """

@@ -138,7 +138,11 @@ def migrate(call: Call, argv: list[bytes]) -> Reply:
     request = Migration(argv[1], port, database, timeout_ms, options.auth, restores)
     if not options.copies:
         log_departures(server, db, restores)
-    moving = _Moving(call, [] if options.copies else [each[1] for each in restores])
+    moving = _Moving(
+        call,
+        f"{argv[1].decode(errors='replace')}:{port}",
+        [] if options.copies else [each[1] for each in restores],
+    )
     started_ns = server.monotonic_ns()
     outcome = server.host.migrate(request, lambda late: moving.finish_later(late, later))
     if outcome is not None:
@@ -185,7 +189,8 @@ def delete_moved(server: ServerState, db: Database, keys: Iterable[bytes]) -> No
 class _Moving:
     """A running MIGRATE. `moved` lists the keys to delete once the target server has accepted them."""
 
-    def __init__(self, call: Call, moved: list[bytes]) -> None:
+    def __init__(self, call: Call, target: str, moved: list[bytes]) -> None:
+        self._target = target
         self._server = call.server
         self._db = call.db
         self._moved = moved
@@ -199,6 +204,8 @@ class _Moving:
             deleted = [key for index, key in enumerate(deleted) if outcome.is_acknowledged(index)]
         delete_moved(self._server, db, deleted)
         if deleted:
+            if self._server.recorder is not None:
+                self._server.recorder.note_keys("moved", db.index, deleted, len(deleted), self._target)
             self._server.propagation.replace(db.index, [b"DEL", *deleted])
         if error is not None:
             return CommandError(b"ERR Target instance replied with error: " + error[1:])

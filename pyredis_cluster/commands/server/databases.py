@@ -127,13 +127,19 @@ def _flush(call: Call, argv: list[bytes], indexes: range | list[int]) -> None:
     is_async = _is_async(call, argv)
     if call.server.slot_migrations is not None:
         call.server.slot_migrations.interrupt(argv[0].decode("latin-1"))
+    recorder, client = call.server.recorder, call.session.client
     removed = 0
     for index in indexes:
         database = call.keyspace.databases[index]
         call.server.watches.touch_database(database)
+        if recorder is not None and database.values:
+            recorder.note_keys("flushed", index, database.values, len(database.values), client=client)
         removed += database.clear_lazily() if is_async else database.clear()
         call.server.blocking.signal_database(index)
     call.server.flushed()
+    if client.recorder is not None and call.server.observer is not None and removed:
+        command = call.server.table.declared_name(argv[0]).decode().upper()
+        call.server.observer.happened("flushed", command=command, key_count=removed, client=client.address)
     call.keyspace.dirty += removed
     if is_async:
         call.server.statistics.lazyfreed_objects += removed

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from pyredis_cluster.cluster import bitmap
+from pyredis_cluster.deployment.events.cluster_watch import format_address
 from pyredis_cluster.deployment.local_client import InternalClient
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver
 from pyredis_cluster.deployment.steps import BRIEF_LIMIT_S, HOLD, WAITING_STEP, NodeBusyError
@@ -154,6 +155,10 @@ def drop_keys(node: LocalNode, slots: Sequence[int], target_id: str, keys: Seque
     """On the source, open the slots, and delete the keys that the target has stored."""
     _require_held_owner(node, slots)
     _set_slots(node, slots, "MIGRATING", target_id)
+    target = get_cluster_driver(node).core.state.lookup(target_id)
+    if (recorder := node.server.state.recorder) is not None and target is not None:
+        for database, key in keys:
+            recorder.note_keys("moved", database, [key], detail=format_address(target))
     _delete(node, keys)
 
 

@@ -13,7 +13,12 @@ from pyredis_cluster.deployment.configuration.changes import NO_CHANGES, NodeCha
 from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.deployment.node import LocalNode, Member, stop
 from pyredis_cluster.execution.interfaces.connection import NoConnection
-from pyredis_cluster.execution.interfaces.control import Operation, StartOptions, replacement_reply
+from pyredis_cluster.execution.interfaces.control import (
+    Operation,
+    StartOptions,
+    TrafficQuery,
+    replacement_reply,
+)
 from pyredis_cluster.execution.session import Session
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.server.errors import MissingError, StartError, StateError, UnsupportedError
@@ -99,7 +104,7 @@ class FaultOperations:
 
     async def _kill(self, port: int) -> None:
         node = self._find_node(port)
-        await node.query(_report_faults)  # A killed process could not.
+        await node.query(_report_before_kill)
         await node.call(LocalNode.kill)
 
     async def _stop(self, port: int, save: bool | None) -> None:
@@ -255,6 +260,11 @@ class FaultOperations:
         events = self._deployment.node_host.timeline.events
         return [_event_to_map(event) if has_fields else str(event).encode() for event in events]
 
+    async def _traffic(self, action: bytes, query: TrafficQuery, has_fields: bool) -> Reply:
+        from pyredis_cluster.deployment.control.traffic_replies import answer_traffic
+
+        return await answer_traffic(self._deployment.traffic, action, query, has_fields=has_fields)
+
 
 def _make_token(node: LocalNode, user: str, lifetime_s: int) -> bytes | None:
     from pyredis_cluster.commands.fault.tokens import make_token
@@ -262,7 +272,9 @@ def _make_token(node: LocalNode, user: str, lifetime_s: int) -> bytes | None:
     return make_token(node.server.state, user, lifetime_s)
 
 
-def _report_faults(node: LocalNode) -> None:
+def _report_before_kill(node: LocalNode) -> None:
+    """Pass on what a killed process could not."""
+    node.pass_on_traffic()
     if node.server.state.faults is not None:
         node.server.state.faults.note_stop()
 

@@ -93,22 +93,23 @@ def _capture_view(state: ClusterState) -> _View:
     peers = [node for node in state.nodes.values() if node is not me and not node.flags & wire.HANDSHAKE]
     return _View(
         {node.node_id: _capture_peer(node) for node in peers},
-        _format_address(me.primary) if me.primary is not None else "",
+        format_address(me.primary) if me.primary is not None else "",
         bytes(me.slots),
         state.ok,
         state.candidacy.epoch if state.candidacy.is_asked else 0,
-        {slot: _format_address(node) for slot, node in state.migrating_to.items()},
-        {slot: _format_address(node) for slot, node in state.importing_from.items()},
+        {slot: format_address(node) for slot, node in state.migrating_to.items()},
+        {slot: format_address(node) for slot, node in state.importing_from.items()},
     )
 
 
 def _capture_peer(node: KnownNode) -> _Peer:
     return _Peer(
-        _format_address(node), bool(node.flags & wire.PFAIL), bool(node.flags & wire.FAIL), node.voted_ms
+        format_address(node), bool(node.flags & wire.PFAIL), bool(node.flags & wire.FAIL), node.voted_ms
     )
 
 
-def _format_address(node: KnownNode) -> str:
+def format_address(node: KnownNode) -> str:
+    """Return the address at which clients reach a node."""
     return f"{node.ip}:{node.tcp_port or node.tls_port}"
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
+from pyredis_cluster.execution.declarations.command import READONLY, WRITE, Command
 from pyredis_cluster.execution.monitoring.redaction import redacted
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.protocol.words import quote_word
@@ -15,6 +16,7 @@ _MOST_BYTES: Final = 60
 _MOST_CHARACTERS: Final = 140
 _MOST_WORDS: Final = 12
 _MOST_KEYS: Final = 4
+_HOUSEKEEPING_GROUPS: Final = frozenset({"connection", "cluster", "sentinel", "server"})
 _needs_no_quotes = re.compile(rb"[!#-&(-\[\]-~]+").fullmatch
 _TAG: Final = re.compile(rb"\{[^}]+\}")
 _NAMESPACE: Final = re.compile(rb"(?:\{\*\}[:./|]?)?+[^:./|]*[:./|]")
@@ -22,9 +24,9 @@ _DJANGO_VERSION: Final = re.compile(rb":\d+:")
 _NUMBER: Final = re.compile(rb"[0-9a-f]{8,}(?:-[0-9a-f]{4,})*|\d+")
 
 
-def word_text(word: bytes) -> str:
+def word_text(word: bytes, most_bytes: int = _MOST_BYTES) -> str:
     """Format a key or argument, quoted as by redis-cli if necessary. A long one is truncated."""
-    shown = word[:_MOST_BYTES]
+    shown = word[:most_bytes]
     text = (shown if _needs_no_quotes(shown) else quote_word(shown)).decode()
     return text if shown == word else text + "..."
 
@@ -76,3 +78,8 @@ def _make_key_pattern(key: bytes) -> str:
 def command_text(name: str) -> str:
     """Format a command name as users write it: `script|load` gives `SCRIPT LOAD`."""
     return name.replace("|", " ").upper()
+
+
+def is_housekeeping(command: Command) -> bool:
+    """Whether clients use a command for their handshake, or to ask about the servers."""
+    return command.group in _HOUSEKEEPING_GROUPS and not command.flags & (WRITE | READONLY)

@@ -19,6 +19,7 @@ from pyredis_cluster.diagnosis.repeats import KeptLines, Repeats, with_count
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.cluster_watch import ClusterWatch
+    from pyredis_cluster.execution.monitoring.recorder import Chunk
     from pyredis_cluster.execution.table import Entry
     from pyredis_cluster.protocol.errors import CommandError
     from pyredis_cluster.server.server import Server
@@ -26,8 +27,10 @@ if TYPE_CHECKING:
 _EVENTS_KEPT: Final = 1000
 _STALLS_KEPT: Final = 10
 _MOST_CHARACTERS: Final = 300
+_SENT_BY_NODES: Final = frozenset({"PING", "PSYNC", "REPLCONF", "SCRIPT KILL"})
+"""Replicas and sentinels expect errors for these, such as NOAUTH for a first PING."""
 _MERGED_KINDS: Final = frozenset({"error_reply", "replicated_command_refused"})
-_HANDSHAKE_ERROR: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
+HANDSHAKE_ERROR: Final = re.compile(r"'(?:MAINT_NOTIFICATIONS|SETINFO)'\. Try CLIENT HELP", re.IGNORECASE)
 """Matches the errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS in versions that lack them.
 
 Client libraries try these optional commands whenever they connect.
@@ -57,6 +60,11 @@ class Event:
 
     def __repr__(self) -> str:
         return f"<Event {str(self).strip()}>"
+
+
+def is_routine(event: Event) -> bool:
+    """Whether an event is an error that nodes send each other in normal operation."""
+    return event.is_error and event.fields["command"] in _SENT_BY_NODES
 
 
 def kept_events(capacity: int) -> deque[Event]:
@@ -90,6 +98,9 @@ class Timeline:
         """Functions that are called with each new event, but not for a repetition."""
         self.repetition_listeners: list[Callable[[Event], object]] = []
         """Functions that are called with an event each time that its count has grown by one."""
+        self.is_recording = False
+        """Whether the nodes also record their traffic."""
+        self.keep_traffic: Callable[[Chunk], object] = lambda chunk: None
 
     def begin(self) -> None:
         """Delete all events and stalls, and measure the time of later events from now."""
@@ -174,7 +185,7 @@ class NodeObserver:
         Unknown-subcommand errors for CLIENT SETINFO and CLIENT MAINT_NOTIFICATIONS are left out, because
         client libraries try these commands whenever they connect.
         """
-        if _HANDSHAKE_ERROR.search(str(error)):
+        if HANDSHAKE_ERROR.search(str(error)):
             return
         name = command_text(entry.command.name) if entry is not None else "unknown command"
         cross_slot_fields, self._cross_slot_fields = self._cross_slot_fields, {}

@@ -38,6 +38,7 @@ from pyredis_cluster.deployment.settling.conditions import EarlierWrites
 from pyredis_cluster.deployment.settling.settler import Settler
 from pyredis_cluster.deployment.shapes.node_changer import NodeChanger
 from pyredis_cluster.deployment.steps import run_step
+from pyredis_cluster.deployment.traffic.switch import Traffic
 from pyredis_cluster.deployment.waiting import Deadline, WaitTimeoutError, describe_timeout, now_s, until
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
 
@@ -76,6 +77,7 @@ class Deployment(ABC, Generic[MemberT]):
         self._settler = Settler(lambda: self.nodes)
         self._changer = NodeChanger(node_host, lambda: self.nodes)
         self.operations = OperationQueue()
+        self.traffic = Traffic(node_host.timeline, lambda: self.nodes)
 
     def end(self) -> None:
         """Mark the deployment as ended, and run the `on_end` callbacks.
@@ -317,6 +319,7 @@ class Deployment(ABC, Generic[MemberT]):
         their files are deleted, and they are started again.
         """
         self._require_temporary_nodes("are not reset, because that would delete the data in the directory")
+        await self.traffic.end_for_fault()
         has_cancelled = await self.operations.cancel_for_reset()
         async with self.operations.take_turn():
             await self._undo_changes_keeping_files()
@@ -354,6 +357,7 @@ class Deployment(ABC, Generic[MemberT]):
         For a single server in this process, the coroutine does not suspend unless the server is paused, has
         faults, or has unprocessed input.
         """
+        await self.traffic.end_for_fault()
         return not self.operations.tasks and await self._clear()
 
     async def _clear(self) -> bool:

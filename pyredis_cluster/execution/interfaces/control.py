@@ -15,7 +15,7 @@ Operation = Literal[
     "kill", "stop", "start", "kill_and_start", "restart", "pause", "resume",
     "add", "remove", "replace", "fail_over", "migrate",
     "for_each", "node_fault", "partition", "heal", "advance", "freeze",
-    "reset", "snapshot", "restore", "wait", "events", "nodes", "token",
+    "reset", "snapshot", "restore", "wait", "events", "traffic", "nodes", "token",
 ]  # fmt: skip
 """`deployment/control/operations.py` has the arguments and the reply of each."""
 
@@ -31,6 +31,19 @@ class StartOptions:
     port: int | None = None
     lose_files: bool = False
     loading_ms: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class TrafficQuery:
+    """Selects the lines of the traffic record that meet all its conditions. An empty one is left out."""
+
+    keys: Sequence[bytes] = ()
+    """Glob patterns, of which one must match."""
+    commands: Sequence[bytes] = ()
+    clients: Sequence[bytes] = ()
+    """Glob patterns for the name, the library or the address."""
+    errors: bool = False
+    slower_than_ms: float | None = None
 
 
 class Control(Protocol):

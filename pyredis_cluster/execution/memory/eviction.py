@@ -206,6 +206,8 @@ class Eviction:
         db.notify(key, NOTIFY_EVICTED, b"evicted")
         if self._server.observer is not None:
             self._server.observer.key_evicted(key, self.evictor.policy)
+        if self._server.recorder is not None:
+            self._server.recorder.note_keys("evicted", db.index, [key], detail=self.evictor.policy)
         self._server.settle_alone()
         return True
 

@@ -12,7 +12,7 @@ from pyredis_cluster.config.directives import is_sensitive
 from pyredis_cluster.protocol.numbers import integer_or_none
 from pyredis_cluster.version import DEFAULT, Version, is_valkey
 
-_REDACTED = b"(redacted)"
+REDACTED = b"(redacted)"
 
 
 def redacted(argv: list[bytes], name: bytes | None = None, of: Version = DEFAULT) -> list[bytes]:
@@ -21,7 +21,7 @@ def redacted(argv: list[bytes], name: bytes | None = None, of: Version = DEFAULT
     if find is None:
         return argv
     secret = set(find(argv, of))
-    return [_REDACTED if index in secret else word for index, word in enumerate(argv)] if secret else argv
+    return [REDACTED if index in secret else word for index, word in enumerate(argv)] if secret else argv
 
 
 def _of_auth(argv: list[bytes], of: Version) -> Iterable[int]:

@@ -111,7 +111,7 @@ class ReplaySession(Session):
                 server.settle(self.call.db.index, argv)
 
     def _reject(self, entry: Entry | None, error: CommandError) -> None:
-        self.server.count_rejection(entry, error)
+        self.server.count_rejection(self, entry, error)
 
 
 class PrimarySession(ReplaySession):

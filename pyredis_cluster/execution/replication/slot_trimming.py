@@ -28,6 +28,8 @@ def trim_slots(server: ServerState, slots: Collection[int], *, unlinks: bool = F
                 for key in some:
                     db.discard(key)
                     db.changed(key, _NO_EVENT, b"del")
+                if server.recorder is not None:
+                    server.recorder.note_keys("dropped", db.index, some, len(some))
                 if unlinks:
                     server.settle(db.index, [b"UNLINK", *some])
     return before - server.keyspace.key_count()

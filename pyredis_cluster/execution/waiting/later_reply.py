@@ -48,7 +48,7 @@ class LaterReply:
             self._entry.nest(elapsed_ns)
             server.propagation.collect(self._db.index, self._argv)
             if type(reply) is CommandError:
-                server.count_error(self._entry, reply)
+                server.count_error(session, self._entry, reply)
             reply = self._execution.go_on(reply)
             if reply is not NO_REPLY and self._execution.measurement is not None:
                 self._count_time(self._execution.measurement, [b"EXEC"])

@@ -6,8 +6,8 @@ import zlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from pyredis_cluster.deployment.events.request_texts import shape_of
-from pyredis_cluster.execution.declarations.command import BLOCKING, READONLY, RUNS_COMMANDS, WRITE
+from pyredis_cluster.deployment.events.request_texts import is_housekeeping, shape_of
+from pyredis_cluster.execution.declarations.command import BLOCKING, RUNS_COMMANDS
 from pyredis_cluster.execution.gate import routed_keys
 from pyredis_cluster.finders.command_sets import SCRIPT_CALLS, SUBSCRIBES
 from pyredis_cluster.finders.faults import When
@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
     from pyredis_cluster.execution.table import Entry
 
-_HOUSEKEEPING_GROUPS: Final = frozenset({"connection", "cluster", "sentinel", "server"})
-"""The groups of the commands that clients use for the handshake, and to ask for the topology."""
 _RESHARDING_COMMANDS: Final = frozenset({"migrate", "restore-asking"})
 
 
@@ -41,7 +39,7 @@ class IncomingRequest:
         entry = session.server.table.find(argv)
         if entry is None or not entry.takes(len(argv)) or entry.command.name in _RESHARDING_COMMANDS:
             return None
-        if entry.command.group in _HOUSEKEEPING_GROUPS and not entry.command.flags & (WRITE | READONLY):
+        if is_housekeeping(entry.command):
             return None
         return cls(session, entry, argv, routed_keys(session, entry, argv), proceed)
 

@@ -63,6 +63,8 @@ def delete_keys(state: ServerState, slots: tuple[int, ...], *, propagates: bool 
     for slot, database in product(slots, state.keyspace.databases):
         for key in database.keys_in_slot(slot, database.count_keys_in_slot(slot), newest_first=newest_first):
             database.discard_replaced(key)
+            if state.recorder is not None:
+                state.recorder.note_keys("dropped", database.index, [key])
             if propagates:
                 database.changed(key, 0, b"del")
                 state.settle(database.index, [deletion(lazily=state.keyspace.lazy_free.server_del), key])

@@ -39,7 +39,10 @@ class SyncEvents:
         observer, keyspace = self._state.observer, self._state.keyspace
         lost: list[bytes] = []
         for keys, database in zip(self._old_keys, keyspace.databases, strict=False):
-            lost += [key for key in keys if key not in database.values]
+            missing = [key for key in keys if key not in database.values]
+            if missing and self._state.recorder is not None:
+                self._state.recorder.note_keys("lost", database.index, missing, len(missing))
+            lost += missing
         lost_count = max(len(lost), self._old_count - keyspace.key_count())
         self._old_count = 0
         self._old_keys = []

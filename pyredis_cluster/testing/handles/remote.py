@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.cluster.slot_migration import SlotMigration
     from pyredis_cluster.deployment.data.snapshot import ClusterSnapshot, Data
     from pyredis_cluster.deployment.events.timeline import Event
+    from pyredis_cluster.deployment.traffic.recording import TrafficRecording
     from pyredis_cluster.server.tls.certificates import Certificates
     from pyredis_cluster.testing.loop_thread import LoopThread
     from pyredis_cluster.testing.servers.base import ServerGroup
@@ -167,6 +168,12 @@ class RemoteServer(RemoteNode):
 
     _node: ServerNode
 
+    def record_traffic(self) -> TrafficRecording:
+        """Return an object that records the requests on all nodes during its `with` block."""
+        from pyredis_cluster.deployment.traffic.recording import TrafficRecording
+
+        return TrafficRecording(self._node.deployment.traffic, self._thread.call)
+
     # `python -m tests.generators.handles` generates the rest of this class.
 
     @property
@@ -256,6 +263,12 @@ class RemoteServerGroup(Generic[_NodeT]):
     def behind(self) -> tuple[ServerGroup[Any], LoopThread]:
         """The group of servers that this object wraps, and the thread that runs their event loop."""
         return self._group, self._thread
+
+    def record_traffic(self) -> TrafficRecording:
+        """Return an object that records the requests on all nodes during its `with` block."""
+        from pyredis_cluster.deployment.traffic.recording import TrafficRecording
+
+        return TrafficRecording(self._group.deployment.traffic, self._thread.call)
 
     # `python -m tests.generators.handles` generates the rest of this class.
 

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
     from pyredis_cluster.deployment.safety_copy import UserFolder
     from pyredis_cluster.deployment.shapes.base import Deployment
+    from pyredis_cluster.deployment.traffic.recording import TrafficRecording
     from pyredis_cluster.keyspace.hash_order import HashOrder
     from pyredis_cluster.server.tls.certificates import Certificates
     from pyredis_cluster.testing.servers.config_file import SharedFile
@@ -435,6 +436,12 @@ class ServerGroup(ABC, Generic[_NodeT]):
     def events(self) -> list[Event]:
         """The latest events of all servers, oldest first, such as failures, votes and error replies."""
         return list(self.surroundings.timeline.events)
+
+    def record_traffic(self) -> TrafficRecording:
+        """Return an object that records the requests on all nodes during its `with` block."""
+        from pyredis_cluster.deployment.traffic.recording import TrafficRecording
+
+        return TrafficRecording(self.deployment.traffic)
 
     @property
     def story(self) -> str:

@@ -18,6 +18,9 @@ from pyredis_cluster.testing.option_names import takes_options_of
 from pyredis_cluster.testing.servers.base import ServerGroup
 from pyredis_cluster.testing.servers.node import Node
 
+if TYPE_CHECKING:
+    from pyredis_cluster.deployment.traffic.recording import TrafficRecording
+
 
 class ServerNode(Node):
     """The single node of a `Server`. It also has some methods of a group, such as `reset` and `heal`."""
@@ -36,6 +39,12 @@ class ServerNode(Node):
     def story(self) -> str:
         """The latest events of this server as text, one line for each."""
         return str(self.surroundings.timeline)
+
+    def record_traffic(self) -> TrafficRecording:
+        """Return an object that records the requests on all nodes during its `with` block."""
+        from pyredis_cluster.deployment.traffic.recording import TrafficRecording
+
+        return TrafficRecording(self.deployment.traffic)
 
     def heal(self) -> None:
         """End all faults and the pause of this server."""

@@ -25,6 +25,7 @@ from pyredis_cluster.cli.up.nodes.progress import StartProgress, StopProgress
 from pyredis_cluster.cli.up.nodes.up_node import UpNode
 from pyredis_cluster.cli.up.options import NodePlan, UpOptions, relocate_paths
 from pyredis_cluster.cli.up.private_file import write_privately
+from pyredis_cluster.cli.up.recent_traffic import RecentTraffic
 from pyredis_cluster.cli.up.report import NodeReport, complain, saving_message
 from pyredis_cluster.deployment.configuration.changes import NodeChanges, Overrides, require_readable_files
 from pyredis_cluster.deployment.configuration.directives import VERSION_DIRECTIVES
@@ -59,6 +60,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.shared_ports import SharedPorts
     from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.execution.interfaces.control import Operation
+    from pyredis_cluster.execution.monitoring.recorder import Chunk
     from pyredis_cluster.server.net.sockets import SocketName
 
 _READINESS_POLL_S: Final = 0.5
@@ -126,6 +128,7 @@ class Fleet(NodeHost[Any]):
         if (shape := options.shape).endpoint:
             down_after_ms = options.monitoring.down_after_ms or DOWN_AFTER_MS
             self.deployment.endpoint = Endpoint(self, shape.port, shape.endpoint, down_after_ms / 1000)
+        self.recent_traffic = RecentTraffic(self.deployment.traffic)
         self._operations = FaultOperations(self.deployment)
         self._running_fault_operations = 0
         self._control: ControlServer | None = None
@@ -325,6 +328,10 @@ class Fleet(NodeHost[Any]):
         """Add an event `times` times. With --processes, each node's process calls this remotely."""
         for _ in range(times):
             self.timeline.add(event.node, event.kind, **event.fields)
+
+    def keep_traffic(self, chunk: Chunk) -> None:
+        """Keep what a node has recorded. With --processes, each node's process calls this remotely."""
+        self.timeline.keep_traffic(chunk)
 
     def discard_cut(self, port: int, trouble: WireTrouble) -> None:
         """Note that the node on `port` has healed a fault of a partition. Its process calls this remotely."""

@@ -31,7 +31,7 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
     """Read the options from standard input, and run the node until it or `up` stops."""
     incoming, outgoing = open(0, "rb", closefd=False), open(1, "wb", closefd=False)  # noqa: ASYNC230, SIM115
     try:
-        options, plan, is_joining, descriptors, may_fail = pickle.load(incoming)
+        options, plan, is_joining, descriptors, may_fail, is_recording = pickle.load(incoming)
     except EOFError:
         return 0
 
@@ -60,6 +60,8 @@ async def _run_node(loop: asyncio.AbstractEventLoop) -> int:
         node.release_output()
     channel = Channel(loop, incoming, outgoing, node, lambda: "`up` has ended")
     Forwarder(timeline, loop.call_later, partial(channel.tell, Fleet.note))
+    timeline.is_recording = is_recording
+    timeline.keep_traffic = partial(channel.tell, Fleet.keep_traffic)
     node.cuts.on_healed = lambda trouble: channel.tell(Fleet.discard_cut, node.port, trouble)
     network = Network(loop)
     note_loan = partial(channel.tell, Fleet.note_loan, node.port)

@@ -204,7 +204,7 @@ class Channel:
             refusal = state.write_stops.refusal_of_import()
         if refusal is None:
             return True
-        state.count_rejection(entry, refusal)
+        state.count_rejection(self._session, entry, refusal)
         if is_valkey(state.version):
             self._failed(request, refusal)
         else:

@@ -1,0 +1,122 @@
+"""`pyredis-cluster traffic`: shows what clients have done on all nodes of a running `up`."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import sys
+import time
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from pyredis_cluster.cli.selector_options import directory_option, name_option, read_selector
+
+if TYPE_CHECKING:
+    from pyredis_cluster.cli.up.background.state_directory import StateDirectory
+
+_RETRY_S: Final = 0.1
+_DEFAULT_LINES: Final = 100
+_MOST_NEW_LINES: Final = 10_000
+"""With more for each poll, --follow would slow the nodes down."""
+
+
+@click.command()
+@click.option(
+    "--key",
+    "keys",
+    multiple=True,
+    metavar="PATTERN",
+    help="Show the history of these keys, such as 'cart:*': requests, expiry, eviction, flushes and moves.",
+)
+@click.option("--errors", is_flag=True, help="Show only the requests that were refused or have failed.")
+@click.option(
+    "--slower-than",
+    "slower_than_ms",
+    type=click.FloatRange(0),
+    metavar="MS",
+    help="Show only the requests that took longer, not counting the wait of commands such as BLPOP.",
+)
+@click.option("--command", "commands", multiple=True, metavar="NAME", help="Show only this command.")
+@click.option(
+    "--client",
+    "clients",
+    multiple=True,
+    metavar="PATTERN",
+    help="Show only the clients with such a name, library or address.",
+)
+@click.option("-f", "--follow", is_flag=True, help="Keep printing new lines until the deployment stops.")
+@click.option(
+    "-n",
+    "--tail",
+    type=click.IntRange(0, 10**9),
+    metavar="N",
+    help=f"Show the last N lines, instead of {_DEFAULT_LINES}.",
+)
+@click.option("--all", "shows_all", is_flag=True, help="Show all lines that are still in the record.")
+@click.option("--json", "as_json", is_flag=True, help="Print each line as a JSON object.")
+@name_option
+@directory_option
+def traffic(
+    follow: bool,
+    tail: int | None,
+    shows_all: bool,
+    as_json: bool,
+    name: str | None,
+    directory: str | None,
+    **filters: Any,
+) -> int:
+    """Show the recent requests on all nodes of the project's `up`, and the keys that have gone.
+
+    Each line has the time, the node's port, the client with its port, the request, its duration and its
+    reply. --key, --command and --client can be repeated. A line must pass all kinds of filter that you give.
+    """
+    from pyredis_cluster.cli.up.background.messages import explain_os_errors
+    from pyredis_cluster.cli.up.background.selection import find_running
+
+    if shows_all and tail is not None:
+        raise click.UsageError("--all cannot be used with --tail.")
+    if math.isnan(filters["slower_than_ms"] or 0):
+        raise click.BadParameter("nan is not a duration.", param_hint="--slower-than")
+    limit = sys.maxsize if shows_all else _DEFAULT_LINES if tail is None else tail
+    with explain_os_errors():
+        state_dir = find_running(read_selector(None, name, directory))
+        answer = state_dir.ask("traffic", filters, limit, 0, as_json)
+    click.echo(_describe_part(answer), err=True)
+    _print_lines(answer)
+    if follow:
+        with contextlib.suppress(KeyboardInterrupt):
+            _follow(state_dir, filters, answer["next"], as_json=as_json)
+    return 0
+
+
+def _describe_part(answer: dict[str, Any]) -> str:
+    """Say where the record begins, and which part of it the lines are."""
+    if answer["has_earlier"] and answer["lines"]:
+        return f"{answer['beginning']} These are the last {len(answer['lines'])} lines; --all shows more."
+    if not (answer["has_earlier"] or answer["lines"]):
+        return f"{answer['beginning']} It has no such line."
+    return str(answer["beginning"])
+
+
+def _print_lines(answer: dict[str, Any]) -> None:
+    if answer["lines"]:
+        click.echo("\n".join(answer["lines"]))
+
+
+def _follow(state_dir: StateDirectory, filters: dict[str, Any], first: int, *, as_json: bool) -> None:
+    """Print the lines from the chunk numbered `first` on, until this process of `up` ends."""
+    from pyredis_cluster.cli.up.background.mailbox import NoResponseError
+
+    started = state_dir.find()
+    while started is not None and (running := state_dir.find()) is not None and running.pid == started.pid:
+        try:
+            answer = state_dir.ask("traffic", filters, _MOST_NEW_LINES, first, as_json)
+        except (NoResponseError, FileNotFoundError):  # `up` is busy or suspended, or has just ended.
+            time.sleep(_RETRY_S)
+            continue
+        if answer["has_gap"] or answer["has_earlier"]:
+            click.echo("Some lines are left out here, as they came too fast.", err=True)
+        _print_lines(answer)
+        first = answer["next"]
+    click.echo("The deployment has stopped.", err=True)

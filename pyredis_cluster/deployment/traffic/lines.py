@@ -1,0 +1,175 @@
+"""The lines that users get from the record, without passwords and control characters."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Final, NamedTuple
+
+from pyredis_cluster.config.directives import is_sensitive
+from pyredis_cluster.deployment.events.request_texts import command_text, word_text
+from pyredis_cluster.deployment.traffic.reply_texts import reply_text
+from pyredis_cluster.diagnosis.wording import counted
+from pyredis_cluster.execution.declarations.command import Command
+from pyredis_cluster.execution.monitoring.recorder import MOST_WORD_BYTES, REQUEST_KINDS, Chunk, Note, Sender
+from pyredis_cluster.execution.monitoring.redaction import REDACTED
+from pyredis_cluster.version import Version
+
+_MOST_SHOWN_WORDS: Final = 12
+_MOST_SHOWN_KEYS: Final = 5
+_WITH_SECRET_REPLIES: Final = frozenset({b"config", b"acl"})
+_WITH_SECRETS: Final = _WITH_SECRET_REPLIES | {b"auth", b"hello", b"migrate", b"sentinel"}
+_QUOTED: Final = re.compile(rb"'.*")
+"""The end of an error that repeats some arguments."""
+_BEFORE_SECRETS: Final = frozenset({b"auth", b"auth2", b"auth-pass", b"sentinel-pass", b"setuser"})
+_PREFIXES: Final = {"multi": "in MULTI: ", "discarded": "in MULTI: ", "script": "in script: "}
+_KEY_TEXTS: Final = {
+    "expired": "expired: {keys}",
+    "fields_expired": "fields expired in {keys}",
+    "evicted": "evicted under {detail}: {keys}",
+    "flushed": "flushed: {keys}",
+    "moved": "moved to {detail}: {keys}",
+    "dropped": "deleted here, as another node has the slot now: {keys}",
+    "lost": "lost, as the primary's data has replaced this node's: {keys}",
+    "started": "the node starts, without any data that it has not saved",
+}
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class TrafficLine:
+    """A request on a node, or keys that have gone without one. `str(line)` is what `traffic` prints.
+
+    `kind` is `request`; `waited` after blocking; `multi` or `script` for a command in one; or `discarded` if
+    its transaction never ran. For keys it is `expired`, `fields_expired`, `evicted`, `flushed`, `moved`,
+    `dropped` with their slot, or `lost` in a full sync. `started` is the start of a node.
+
+    `time_s` is the Unix time of the end, and `duration_ms` includes any wait. `node` and `address` are those
+    of the server and the client. `client` is its name, or else its library. `command` is a text such as `GET`
+    or `CLIENT LIST`, whose `keys` are in `database`. `request` and `reply` are shortened. `error` is empty
+    unless the reply is an error. Requests of one connection with the same `round_trip` have arrived together.
+    """
+
+    time_s: float
+    node: str
+    kind: str
+    client: str
+    address: str
+    round_trip: int
+    database: int
+    keys: list[str]
+    request: str
+    command: str = ""
+    duration_ms: float = 0
+    reply: str = ""
+    error: str = ""
+
+    def __str__(self) -> str:
+        clock = time.strftime("%H:%M:%S", time.localtime(self.time_s)) + f".{int(self.time_s % 1 * 1000):03}"
+        client_port = self.address.rpartition(":")[2]
+        client = f"{self.client}:{client_port}" if self.client else self.address or "-"
+        database = f"db {self.database}: " if self.database else ""
+        start = f"{clock} {self.node.rpartition(':')[2]} {client:20}  {database}"
+        if self.kind not in REQUEST_KINDS:
+            return start + self.request
+        duration = f"{self.duration_ms:.2f} ms"
+        if self.kind == "waited":
+            duration = f"waited {self.duration_ms / 1000:.3f} s"
+        return f"{start}{_PREFIXES.get(self.kind, '')}{self.request}  {duration}  {self.reply}"
+
+    def __repr__(self) -> str:
+        return f"<TrafficLine {self}>"
+
+
+class Found(NamedTuple):
+    """A note, with what else its line needs. `command` is None for keys and for an unknown command."""
+
+    note: Note
+    chunk: Chunk
+    sender: Sender
+    command: Command | None
+    keys: Sequence[bytes]
+    """In a note about keys, only those that were asked for."""
+
+
+def is_request(note: Note) -> bool:
+    """Whether a note is about a request, rather than about keys."""
+    return note.kind in REQUEST_KINDS
+
+
+def find_error(note: Note) -> bytes:
+    """Return the error with which a request has ended, or an empty string."""
+    return note.reply[0][1:].rstrip() if note.reply and note.reply[0].startswith(b"-") else b""
+
+
+def name_client(note: Note, sender: Sender) -> bytes:
+    """Return the name that the client had then, or has taken since, or else its library."""
+    return note.client_name or sender.name or sender.library
+
+
+def make_line(found: Found) -> TrafficLine:
+    """Describe a note."""
+    note, sender = found.note, found.sender
+    name = name_client(note, sender)
+    line = TrafficLine(
+        note.time_ns / 1e9,
+        found.chunk.node,
+        note.kind,
+        word_text(name) if name else "",
+        sender.address,
+        note.round_trip,
+        note.database,
+        [key[:MOST_WORD_BYTES].decode("utf-8", "backslashreplace") for key in found.keys],
+        _describe_request(found) if is_request(note) else _describe_keys(found),
+    )
+    if not is_request(note):
+        return line
+    reply = _describe_reply(note, found.chunk.version)
+    return replace(
+        line,
+        command=command_text(found.command.name if found.command else word_text(note.words[0])),
+        duration_ms=max(note.elapsed_ns, 0) / 1e6,
+        reply=reply,
+        error=reply.removeprefix("(error) ") if find_error(note) else "",
+    )
+
+
+def _describe_keys(found: Found) -> str:
+    count, detail = int(found.note.reply[0]), found.note.reply[1]
+    names = [word_text(key, MOST_WORD_BYTES) for key in found.keys[:_MOST_SHOWN_KEYS]]
+    keys = ", ".join(names)
+    if not names:
+        keys = f"{counted(count, 'key')}, perhaps also those asked for"
+    elif count > len(names):
+        keys += f" and {count - len(names)} more"
+    return _KEY_TEXTS[found.note.kind].format(keys=keys, detail=word_text(detail))
+
+
+def _describe_request(found: Found) -> str:
+    words = _hide_secrets(list(found.note.words), found.chunk.version)
+    texts = [
+        word_text(word, MOST_WORD_BYTES) if word in found.keys else word_text(word)
+        for word in words[:_MOST_SHOWN_WORDS]
+    ]
+    return " ".join(texts if len(words) <= _MOST_SHOWN_WORDS else [*texts, "..."])
+
+
+def _hide_secrets(words: list[bytes], version: Version) -> list[bytes]:
+    """Hide what MONITOR hides, also in the malformed requests that it never shows."""
+    if words[0].lower() in _WITH_SECRETS:
+        for index, word in enumerate(words[:-1]):
+            if word.lower() in _BEFORE_SECRETS or is_sensitive(word, version):
+                return [*words[: index + 1], REDACTED]
+    return words
+
+
+def _describe_reply(note: Note, version: Version) -> str:
+    if note.kind == "discarded":
+        return "(not run)"
+    wire, words = b"".join(note.reply), list(note.words)
+    if words[0].lower() in _WITH_SECRET_REPLIES and wire[:1] not in b"+-:":
+        return REDACTED.decode()
+    if find_error(note) and _hide_secrets(words, version) != words:
+        wire = _QUOTED.sub(REDACTED, wire)
+    return reply_text(wire)

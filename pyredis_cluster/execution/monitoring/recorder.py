@@ -1,0 +1,287 @@
+"""Notes each request of a server, and each key that goes without one. `deployment/traffic/` reads the notes.
+
+`up` does this all day, so a request only adds a plain tuple to a list. Every few hundred of them are sealed
+into one `Chunk` of bytes, which has a known size, is no work for the garbage collector, and can be sent to
+another process.
+"""
+
+from __future__ import annotations
+
+import marshal
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import islice
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, get_args
+
+from pyredis_cluster.execution.clients.gate_bits import GATE_BLOCKED, GATE_HELD, GATE_POSTPONED
+from pyredis_cluster.execution.interfaces.connection import NoConnection
+from pyredis_cluster.protocol.reply import QUEUED, Reply, Status, encode
+from pyredis_cluster.version import TOOL_NAME, Version
+from pyredis_cluster.warm_up import NOTICEABLE_NS
+
+if TYPE_CHECKING:
+    from pyredis_cluster.execution.interfaces.host import Timer
+    from pyredis_cluster.execution.server_state import ServerState
+    from pyredis_cluster.execution.session import Request, Session
+
+MOST_WORD_BYTES: Final = 512
+MOST_WORDS: Final = 10_000
+_MOST_REPLY_PIECES: Final = 32
+_MOST_ELEMENTS: Final = 8
+_WAITING: Final = GATE_BLOCKED | GATE_POSTPONED | GATE_HELD
+_QUEUED: Final = [QUEUED.wire]
+_NOTES_PER_CHUNK: Final = 192
+_LARGE_BYTES: Final = 1 << 18
+"""The notes refer to whole values until they are sealed."""
+_SEAL_AFTER_MS: Final = 1000
+_MARSHAL_VERSION: Final = 2
+"""Later versions look for shared objects, which takes longer than copying them."""
+_SENT_BY_NODES: Final = frozenset(
+    {"replconf", "psync", "sync", "restore-asking", "cluster|syncslots", "cluster|migration"}
+)
+
+RequestKind = Literal["request", "waited", "multi", "discarded", "script"]
+KeysKind = Literal["expired", "fields_expired", "evicted", "flushed", "moved", "dropped", "lost", "started"]
+REQUEST_KINDS: Final = frozenset(get_args(RequestKind))
+_KINDS: Final = get_args(RequestKind) + get_args(KeysKind)
+_REQUEST, _MULTI, _SCRIPT = map(_KINDS.index, ("request", "multi", "script"))
+
+
+class Note(NamedTuple):
+    """A note, which is made when its request ends.
+
+    For speed, it is stored as a plain tuple, with the number of its kind. A command of a transaction or a
+    script has no time there, and gets that of the next note. Its reply may be an integer or a short string.
+
+    In a note about keys, `words` has these keys, or their first `MOST_WORDS`. `reply` then has their number,
+    and a detail such as their new node.
+    """
+
+    time_ns: int
+    elapsed_ns: int
+    kind: RequestKind | KeysKind
+    client_id: int
+    client_name: bytes
+    round_trip: int
+    database: int
+    words: Sequence[bytes]
+    reply: Sequence[bytes]
+    """The first pieces of the encoded reply."""
+
+
+class Sender(NamedTuple):
+    """What is known about a client when a chunk is sealed."""
+
+    address: str
+    name: bytes
+    library: bytes
+    is_ours: bool
+    """Whether it is another node, or one of our tools. That may show only after its first requests."""
+
+
+class Chunk(NamedTuple):
+    """Some notes of the server at the address `node`. Its version and modules tell which words are keys."""
+
+    node: str
+    run_id: str
+    version: Version
+    modules: tuple[Any, ...]
+    senders: dict[int, Sender]
+    last_ns: int
+    data: bytes
+
+    def read_notes(self) -> list[Note]:
+        """Return the notes, oldest first."""
+        notes = []
+        later_ns = self.last_ns
+        for time_ns, elapsed_ns, kind, *others, reply in reversed(marshal.loads(self.data)):
+            later_ns = time_ns or later_ns
+            pieces = reply if type(reply) is list else [encode(reply)]
+            notes.append(Note._make((later_ns, elapsed_ns, _KINDS[kind], *others, pieces)))
+        return notes[::-1]
+
+
+class Recorder:
+    """Passes the notes of a server to `keep`, from its construction until `close`."""
+
+    def __init__(self, server: ServerState, node: str, keep: Callable[[Chunk], object]) -> None:
+        self._notes: list[tuple[Any, ...]] = []
+        self._woken: list[tuple[Any, ...]] = []
+        """The notes of ended waits, which go behind that of the running request, since it has ended them."""
+        self._server = server
+        self._node = node
+        self._keep = keep
+        self._senders: dict[Session, None] = {}
+        self._timer: Timer | None = None
+        self._sealed_at = 0
+        """The count of bytes in and out at the latest seal."""
+        self._attach(self)
+
+    def _attach(self, recorder: Recorder | None) -> None:
+        server = self._server
+        server.recorder = recorder
+        server.keyspace.note_expiry = None if recorder is None else self.note_keys
+        for session in server.sessions.values():
+            is_ours = session.obeys or isinstance(session.connection, NoConnection)
+            session.recorder = None if is_ours else recorder
+
+    def close(self) -> None:
+        """Seal the last notes, and take no more."""
+        self.seal()
+        self._attach(None)
+
+    def watch(self, client: Session, requests: Iterator[Request]) -> Iterator[Request]:
+        """Yield each request for the client to run, and then note it with the output that it has caused."""
+        self._begin_notes(client)
+        server, notes, woken, out, call = self._server, self._notes, self._woken, client.out, client.call
+        client_id, trip, unix_ns = client.id, client.round_trips, server.unix_ns
+        now_ns, slept_ns = unix_ns(), server.slept_ns
+        for argv in requests:
+            first, started_ns = len(out), now_ns
+            yield argv
+            if client.gate and (client.gate & _WAITING or out[first:] == _QUEUED):
+                continue  # It is noted when it ends.
+            now_ns = unix_ns()
+            elapsed_ns = now_ns - started_ns
+            if elapsed_ns >= NOTICEABLE_NS or server.slept_ns != slept_ns:
+                elapsed_ns = server.without_warm_up(elapsed_ns) + server.slept_ns - slept_ns
+                slept_ns = server.slept_ns
+            reply = out[first : first + _MOST_REPLY_PIECES]
+            notes.append(
+                (now_ns, elapsed_ns, _REQUEST, client_id, client.name, trip, call.db.index, argv, reply)
+            )
+            if woken:
+                self._add_woken()
+        if not (client.pending or client.blocked):
+            client.round_trips += 1
+
+    def note_nested(self, session: Session, argv: Request, reply: Reply, elapsed_ns: int) -> None:
+        """Note a command of a transaction or a script."""
+        if not (type(reply) is int or (type(reply) is bytes and len(reply) < MOST_WORD_BYTES)):
+            reply = [_encode_start(reply, session.resp)]
+        kind, client = (_SCRIPT, session.client) if session.is_script else (_MULTI, session)
+        database = session.call.db.index
+        self._notes.append(
+            (0, elapsed_ns, kind, client.id, client.name, client.round_trips, database, argv, reply)
+        )
+        # A script may go on for long, and may make large values that no client has sent.
+        if session.is_script and (len(self._notes) >= _NOTES_PER_CHUNK or len(argv[-1]) > _LARGE_BYTES):
+            self.seal()
+            self._begin_notes(client)
+
+    def note_end_of_wait(self, client: Session, reply: Reply) -> None:
+        """Note the request in which a client is blocked, if any. With NO_REPLY, it has disconnected."""
+        if (blocked := client.blocked) is None:
+            return
+        self._begin_notes(client)
+        # Otherwise the request itself has taken that long, as a slow script does.
+        kind = "waited" if blocked.places or blocked.is_logged_at_end else "request"
+        argv = [b"EXEC"] if blocked.entry.command.name == "exec" else blocked.argv
+        elapsed_ns = self._server.unix_ns() - client.last_interaction_ms * 1_000_000
+        wire = _encode_start(reply, client.resp)
+        self._woken.append(self._make_note(client, kind, client.database, argv, [wire], elapsed_ns))
+        if not client.pending:
+            client.round_trips += 1
+
+    def note_discarded(self, client: Session, argv: Request) -> None:
+        """Note a request of a transaction that will never run."""
+        self._begin_notes(client)
+        self._notes.append(self._make_note(client, "discarded", client.database, argv, []))
+
+    def note_keys(
+        self,
+        kind: KeysKind,
+        database: int,
+        keys: Iterable[bytes],
+        count: int = 1,
+        detail: str = "",
+        client: Session | None = None,
+    ) -> None:
+        """Note that `count` keys have gone, perhaps because of a `client`. A replica leaves that out."""
+        if self._server.config.replica_of is None or kind in ("lost", "started"):
+            client = client if client is not None and client.recorder is self else None
+            self._begin_notes(client)
+            words = list(islice(keys, MOST_WORDS))
+            self._notes.append(
+                self._make_note(client, kind, database, words, [b"%d" % count, detail.encode()])
+            )
+
+    def _make_note(
+        self,
+        client: Session | None,
+        kind: str,
+        database: int,
+        words: list[bytes],
+        reply: list[bytes],
+        elapsed_ns: int = 0,
+    ) -> tuple[Any, ...]:
+        sender = (0, b"", 0) if client is None else (client.id, client.name, client.round_trips)
+        return self._server.unix_ns(), elapsed_ns, _KINDS.index(kind), *sender, database, words, reply
+
+    def _add_woken(self) -> None:
+        self._notes += self._woken
+        self._woken.clear()
+
+    def _begin_notes(self, client: Session | None) -> None:
+        """Prepare for new notes. Seal the earlier ones now if they are many or large, or else soon."""
+        statistics = self._server.statistics
+        network_bytes = statistics.net_input_bytes + statistics.net_output_bytes
+        if len(self._notes) >= _NOTES_PER_CHUNK or not 0 <= network_bytes - self._sealed_at < _LARGE_BYTES:
+            self._sealed_at = network_bytes
+            self.seal()
+        if self._woken:
+            self._add_woken()
+        if client is not None:
+            self._senders[client] = None
+        if self._timer is None:
+            self._timer = self._server.host.call_later(_SEAL_AFTER_MS, self._seal_in_time)
+
+    def _seal_in_time(self) -> None:
+        self._timer = None
+        self.seal()
+
+    def seal(self) -> None:
+        """Pass on the notes that have been made so far."""
+        self._add_woken()
+        server, notes = self._server, self._notes
+        senders = {client.id: _describe(client) for client in self._senders}
+        for client in self._senders:
+            if senders[client.id].is_ours:
+                client.recorder = None
+        self._senders.clear()
+        if not notes:
+            return
+        data = marshal.dumps(notes, _MARSHAL_VERSION)
+        if len(data) > MOST_WORD_BYTES * len(notes) or server.table.has_renamed:
+            data = marshal.dumps(list(map(self._shorten, notes)), _MARSHAL_VERSION)
+        modules, last_ns = server.config.optional_modules, notes[-1][0] or server.unix_ns()
+        chunk = Chunk(self._node, server.run_id, server.version, modules, senders, last_ns, data)
+        notes.clear()
+        self._keep(chunk)
+
+    def _shorten(self, note: tuple[Any, ...]) -> tuple[Any, ...]:
+        """Cut long words and replies, and undo `rename-command`, whose new names may be secret."""
+        *start, words, reply = note
+        words = [word[: MOST_WORD_BYTES + 1] for word in words[:MOST_WORDS]]
+        if _KINDS[note[2]] not in REQUEST_KINDS:
+            return *start, words, reply
+        if self._server.table.has_renamed:
+            words[0] = self._server.table.declared_name(words[0])
+        if type(reply) is list:
+            reply = [b"".join([piece[:MOST_WORD_BYTES] for piece in reply])[:MOST_WORD_BYTES]]
+        return *start, words, reply
+
+
+def _encode_start(reply: Reply, resp: int) -> bytes:
+    """Return the beginning of the encoded reply."""
+    if type(reply) is Status:
+        return reply.wire
+    if isinstance(reply, list) and len(reply) > _MOST_ELEMENTS:
+        elements = encode(reply[:_MOST_ELEMENTS], resp).partition(b"\n")[2]
+        return b"*%d\r\n%b" % (len(reply), elements[:MOST_WORD_BYTES])
+    return encode(reply, resp)[:MOST_WORD_BYTES]
+
+
+def _describe(client: Session) -> Sender:
+    command = client.last_entry.command.name if client.last_entry is not None else ""
+    is_node = client.is_sentinel or client.is_internal or client.is_slot_export or command in _SENT_BY_NODES
+    return Sender(client.address, client.name, client.library_name, is_node or client.name == TOOL_NAME)
