@@ -107,17 +107,20 @@ def test_a_write_that_never_ran_is_in_the_history_of_its_key(redis_server, endin
     assert told(traffic.lines(key="k")) == [("discarded", f"SET k {n}", "(not run)") for n in (1, 2)]
 
 
-def test_a_blocked_request_follows_the_one_that_has_served_it(redis_server):
-    with recorded(redis_server) as (client, traffic), RawClient(redis_server.port) as worker:
+def test_blocked_requests_follow_the_one_that_has_served_them(redis_server):
+    port = redis_server.port
+    with recorded(redis_server) as (client, traffic), RawClient(port) as worker, RawClient(port) as other:
         worker.send("BLPOP", "jobs", 0)
-        wait_until(lambda: b"blocked_clients:1" in redis_server.run("INFO"))
-        client.pipeline([("RPUSH", "jobs", "x"), ("LLEN", "jobs")])
+        other.send("BLPOP", "jobs", 0)
+        wait_until(lambda: b"blocked_clients:2" in redis_server.run("INFO"))
+        client.pipeline([("RPUSH", "jobs", "x", "y"), ("LLEN", "jobs")])
     assert told(traffic.lines()) == [
-        ("request", "RPUSH jobs x", "1"),
+        ("request", "RPUSH jobs x y", "2"),
         ("waited", "BLPOP jobs 0", '["jobs", "x"]'),
+        ("waited", "BLPOP jobs 0", '["jobs", "y"]'),
         ("request", "LLEN jobs", "0"),
     ]
-    assert traffic.round_trips == 2
+    assert traffic.round_trips == 3
 
 
 def test_a_request_that_a_pause_has_held_back_has_one_line(redis_server):

@@ -19,7 +19,7 @@ from pyredis_cluster.diagnosis.repeats import KeptLines, Repeats, with_count
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.cluster_watch import ClusterWatch
-    from pyredis_cluster.execution.monitoring.recorder import Chunk
+    from pyredis_cluster.execution.monitoring.notes import Chunk
     from pyredis_cluster.execution.table import Entry
     from pyredis_cluster.protocol.errors import CommandError
     from pyredis_cluster.server.server import Server

@@ -13,7 +13,7 @@ from pyredis_cluster.deployment.events.request_texts import command_text, word_t
 from pyredis_cluster.deployment.traffic.reply_texts import reply_text
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.declarations.command import Command
-from pyredis_cluster.execution.monitoring.recorder import MOST_WORD_BYTES, REQUEST_KINDS, Chunk, Note, Sender
+from pyredis_cluster.execution.monitoring.notes import MOST_WORD_BYTES, REQUEST_KINDS, Chunk, Note, Sender
 from pyredis_cluster.execution.monitoring.redaction import REDACTED
 from pyredis_cluster.version import Version
 

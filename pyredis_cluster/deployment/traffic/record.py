@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Final
 
-from pyredis_cluster.execution.monitoring.recorder import Chunk, Sender
+from pyredis_cluster.execution.monitoring.notes import Chunk, Sender
 
 MOST_MB: Final = 32
 _CHUNK_BYTES: Final = 500

@@ -17,7 +17,7 @@ from pyredis_cluster.deployment.traffic.lines import Found, find_error, is_reque
 from pyredis_cluster.deployment.traffic.record import MOST_MB, Record
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.interfaces.control import TrafficQuery
-from pyredis_cluster.execution.monitoring.recorder import Chunk, Note, Sender
+from pyredis_cluster.execution.monitoring.notes import Chunk, Note, Sender
 from pyredis_cluster.execution.table import CommandTable, key_positions
 from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.server.errors import StateError

@@ -12,7 +12,7 @@ from pyredis_cluster.deployment.traffic.record import Record
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.events.timeline import Timeline
-    from pyredis_cluster.execution.monitoring.recorder import Chunk
+    from pyredis_cluster.execution.monitoring.notes import Chunk
 
 
 class Traffic:

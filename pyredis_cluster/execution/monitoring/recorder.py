@@ -1,21 +1,29 @@
 """Notes each request of a server, and each key that goes without one. `deployment/traffic/` reads the notes.
 
 `up` does this all day, so a request only adds a plain tuple to a list. Every few hundred of them are sealed
-into one `Chunk` of bytes, which has a known size, is no work for the garbage collector, and can be sent to
-another process.
+into one `Chunk`.
 """
 
 from __future__ import annotations
 
-import marshal
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, get_args
+from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.execution.clients.gate_bits import GATE_BLOCKED, GATE_HELD, GATE_POSTPONED
 from pyredis_cluster.execution.interfaces.connection import NoConnection
+from pyredis_cluster.execution.monitoring.notes import (
+    KINDS,
+    MOST_WORD_BYTES,
+    MOST_WORDS,
+    REQUEST_KINDS,
+    Chunk,
+    KeysKind,
+    Sender,
+    pack_notes,
+)
 from pyredis_cluster.protocol.reply import QUEUED, Reply, Status, encode
-from pyredis_cluster.version import TOOL_NAME, Version
+from pyredis_cluster.version import TOOL_NAME
 from pyredis_cluster.warm_up import NOTICEABLE_NS
 
 if TYPE_CHECKING:
@@ -23,8 +31,6 @@ if TYPE_CHECKING:
     from pyredis_cluster.execution.server_state import ServerState
     from pyredis_cluster.execution.session import Request, Session
 
-MOST_WORD_BYTES: Final = 512
-MOST_WORDS: Final = 10_000
 _MOST_REPLY_PIECES: Final = 32
 _MOST_ELEMENTS: Final = 8
 _WAITING: Final = GATE_BLOCKED | GATE_POSTPONED | GATE_HELD
@@ -33,71 +39,11 @@ _NOTES_PER_CHUNK: Final = 192
 _LARGE_BYTES: Final = 1 << 18
 """The notes refer to whole values until they are sealed."""
 _SEAL_AFTER_MS: Final = 1000
-_MARSHAL_VERSION: Final = 2
-"""Later versions look for shared objects, which takes longer than copying them."""
 _SENT_BY_NODES: Final = frozenset(
     {"replconf", "psync", "sync", "restore-asking", "cluster|syncslots", "cluster|migration"}
 )
 
-RequestKind = Literal["request", "waited", "multi", "discarded", "script"]
-KeysKind = Literal["expired", "fields_expired", "evicted", "flushed", "moved", "dropped", "lost", "started"]
-REQUEST_KINDS: Final = frozenset(get_args(RequestKind))
-_KINDS: Final = get_args(RequestKind) + get_args(KeysKind)
-_REQUEST, _MULTI, _SCRIPT = map(_KINDS.index, ("request", "multi", "script"))
-
-
-class Note(NamedTuple):
-    """A note, which is made when its request ends.
-
-    For speed, it is stored as a plain tuple, with the number of its kind. A command of a transaction or a
-    script has no time there, and gets that of the next note. Its reply may be an integer or a short string.
-
-    In a note about keys, `words` has these keys, or their first `MOST_WORDS`. `reply` then has their number,
-    and a detail such as their new node.
-    """
-
-    time_ns: int
-    elapsed_ns: int
-    kind: RequestKind | KeysKind
-    client_id: int
-    client_name: bytes
-    round_trip: int
-    database: int
-    words: Sequence[bytes]
-    reply: Sequence[bytes]
-    """The first pieces of the encoded reply."""
-
-
-class Sender(NamedTuple):
-    """What is known about a client when a chunk is sealed."""
-
-    address: str
-    name: bytes
-    library: bytes
-    is_ours: bool
-    """Whether it is another node, or one of our tools. That may show only after its first requests."""
-
-
-class Chunk(NamedTuple):
-    """Some notes of the server at the address `node`. Its version and modules tell which words are keys."""
-
-    node: str
-    run_id: str
-    version: Version
-    modules: tuple[Any, ...]
-    senders: dict[int, Sender]
-    last_ns: int
-    data: bytes
-
-    def read_notes(self) -> list[Note]:
-        """Return the notes, oldest first."""
-        notes = []
-        later_ns = self.last_ns
-        for time_ns, elapsed_ns, kind, *others, reply in reversed(marshal.loads(self.data)):
-            later_ns = time_ns or later_ns
-            pieces = reply if type(reply) is list else [encode(reply)]
-            notes.append(Note._make((later_ns, elapsed_ns, _KINDS[kind], *others, pieces)))
-        return notes[::-1]
+_REQUEST, _MULTI, _SCRIPT = map(KINDS.index, ("request", "multi", "script"))
 
 
 class Recorder:
@@ -172,8 +118,10 @@ class Recorder:
         """Note the request in which a client is blocked, if any. With NO_REPLY, it has disconnected."""
         if (blocked := client.blocked) is None:
             return
-        self._begin_notes(client)
-        # Otherwise the request itself has taken that long, as a slow script does.
+        if not self._woken:  # One request may serve several clients.
+            self._begin_notes(None)
+        self._senders[client] = None
+        # A slow script or MIGRATE also blocks its client, but waits for no other.
         kind = "waited" if blocked.places or blocked.is_logged_at_end else "request"
         argv = [b"EXEC"] if blocked.entry.command.name == "exec" else blocked.argv
         elapsed_ns = self._server.unix_ns() - client.last_interaction_ms * 1_000_000
@@ -215,7 +163,7 @@ class Recorder:
         elapsed_ns: int = 0,
     ) -> tuple[Any, ...]:
         sender = (0, b"", 0) if client is None else (client.id, client.name, client.round_trips)
-        return self._server.unix_ns(), elapsed_ns, _KINDS.index(kind), *sender, database, words, reply
+        return self._server.unix_ns(), elapsed_ns, KINDS.index(kind), *sender, database, words, reply
 
     def _add_woken(self) -> None:
         self._notes += self._woken
@@ -250,9 +198,9 @@ class Recorder:
         self._senders.clear()
         if not notes:
             return
-        data = marshal.dumps(notes, _MARSHAL_VERSION)
+        data = pack_notes(notes)
         if len(data) > MOST_WORD_BYTES * len(notes) or server.table.has_renamed:
-            data = marshal.dumps(list(map(self._shorten, notes)), _MARSHAL_VERSION)
+            data = pack_notes(list(map(self._shorten, notes)))
         modules, last_ns = server.config.optional_modules, notes[-1][0] or server.unix_ns()
         chunk = Chunk(self._node, server.run_id, server.version, modules, senders, last_ns, data)
         notes.clear()
@@ -262,7 +210,7 @@ class Recorder:
         """Cut long words and replies, and undo `rename-command`, whose new names may be secret."""
         *start, words, reply = note
         words = [word[: MOST_WORD_BYTES + 1] for word in words[:MOST_WORDS]]
-        if _KINDS[note[2]] not in REQUEST_KINDS:
+        if KINDS[note[2]] not in REQUEST_KINDS:
             return *start, words, reply
         if self._server.table.has_renamed:
             words[0] = self._server.table.declared_name(words[0])

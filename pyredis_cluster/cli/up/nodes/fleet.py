@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.shared_ports import SharedPorts
     from pyredis_cluster.execution.faults.wire import WireTrouble
     from pyredis_cluster.execution.interfaces.control import Operation
-    from pyredis_cluster.execution.monitoring.recorder import Chunk
+    from pyredis_cluster.execution.monitoring.notes import Chunk
     from pyredis_cluster.server.net.sockets import SocketName
 
 _READINESS_POLL_S: Final = 0.5
