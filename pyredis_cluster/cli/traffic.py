@@ -6,11 +6,14 @@ import contextlib
 import math
 import sys
 import time
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
 from pyredis_cluster.cli.selector_options import directory_option, name_option, read_selector
+from pyredis_cluster.printable import printable
+from pyredis_cluster.server.shell_words import join_for_shell
 
 if TYPE_CHECKING:
     from pyredis_cluster.cli.up.background.state_directory import StateDirectory
@@ -21,7 +24,7 @@ _MOST_NEW_LINES: Final = 10_000
 """With more for each poll, --follow would slow the nodes down."""
 
 
-@click.command()
+@click.command(context_settings={"allow_extra_args": True})
 @click.option(
     "--key",
     "keys",
@@ -74,6 +77,8 @@ def traffic(
     from pyredis_cluster.cli.up.background.messages import explain_os_errors
     from pyredis_cluster.cli.up.background.selection import find_running
 
+    if extra := click.get_current_context().args:
+        raise click.UsageError(f"Unexpected {extra[0]!r}. To follow a key, pass it as --key, in quotes.")
     if shows_all and tail is not None:
         raise click.UsageError("--all cannot be used with --tail.")
     if math.isnan(filters["slower_than_ms"] or 0):
@@ -82,7 +87,7 @@ def traffic(
     with explain_os_errors():
         state_dir = find_running(read_selector(None, name, directory))
         answer = state_dir.ask("traffic", filters, limit, 0, as_json)
-    click.echo(_describe_part(answer), err=True)
+    click.echo(_describe_part(answer, filters["keys"]), err=True)
     _print_lines(answer)
     if follow:
         with contextlib.suppress(KeyboardInterrupt):
@@ -90,13 +95,17 @@ def traffic(
     return 0
 
 
-def _describe_part(answer: dict[str, Any]) -> str:
+def _describe_part(answer: dict[str, Any], patterns: Sequence[str]) -> str:
     """Say where the record begins, and which part of it the lines are."""
-    if answer["has_earlier"] and answer["lines"]:
-        return f"{answer['beginning']} These are the last {len(answer['lines'])} lines; --all shows more."
-    if not (answer["has_earlier"] or answer["lines"]):
-        return f"{answer['beginning']} It has no such line."
-    return str(answer["beginning"])
+    sentences = [answer["beginning"]]
+    if answer["has_earlier"]:
+        sentences.append("It has earlier lines than these, which --all shows.")
+    elif not answer["lines"]:
+        sentences.append("It has no such line.")
+        if patterns and not patterns[0].startswith("*"):
+            option = join_for_shell(["--key", f"*{patterns[0]}"])
+            sentences.append(f"If your keys get a prefix, as in Django's cache, try {option}.")
+    return printable(" ".join(sentences))
 
 
 def _print_lines(answer: dict[str, Any]) -> None:

@@ -254,7 +254,7 @@ class LocalNode(ABC):
     def _record_start(self, server: Server) -> None:
         self._record_event("started", version=title_of(server.config.version))
         if server.state.recorder is not None and not server.config.is_sentinel:
-            server.state.recorder.note_keys("started", 0, [], 0)
+            server.state.recorder.note_node("started")
 
     @final
     def prepare(self) -> Server:

@@ -87,7 +87,7 @@ def predicate_of(kind: str, fields: Fields) -> Predicate | None:
     if found is None:
         return None if kind == "sentinel" else Predicate(text_of(kind, fields), (), "", "")
     start, peer, end = found[0].partition("{peer}")
-    return Predicate(filled(start, fields), (str(fields["peer"]),) if peer else (), end, found[1])
+    return Predicate(filled(start, fields).rstrip("."), (str(fields["peer"]),) if peer else (), end, found[1])
 
 
 def sentence(names: Sequence[str], predicate: Predicate) -> str:

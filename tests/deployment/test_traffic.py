@@ -8,7 +8,7 @@ import redis
 
 from pyredis_cluster import Cluster, SentinelGroup, Server
 from pyredis_cluster.deployment.traffic import record
-from pyredis_cluster.deployment.traffic.reply_texts import reply_text
+from pyredis_cluster.deployment.traffic.texts import reply_text
 from tests.deployment.drivers import RefusedError, ask
 from tests.support.program import wait_until
 from tests.support.wire import RawClient
@@ -160,7 +160,7 @@ def test_the_history_of_a_key_has_only_requests_for_that_key(redis_server):
         client.call("PUBLISH", "cart:1", "x")
         client.call("MSET", "a", 1, "cart:1", 2)
         client.call("DEL", *(f"key:{number}" for number in range(5000)), "cart:1")
-    assert [line.command for line in traffic.lines(key="cart:*")] == ["MSET", "DEL"]
+    assert [line.request[-10:] for line in traffic.lines(key="cart:*")] == ["1 cart:1 2", "... cart:1"]
 
 
 def test_keys_that_expire_are_evicted_or_are_flushed_have_lines():
@@ -185,7 +185,7 @@ def test_a_flush_of_more_keys_than_are_named_is_in_the_history_of_any(redis_serv
     with recorded(redis_server) as (client, traffic):
         client.call("FLUSHDB")
     assert told(traffic.lines(key="key:10000")) == [
-        ("flushed", "flushed: 10001 keys, perhaps also those asked for", "")
+        ("flushed", "flushed: 10001 keys, too many to record all their names", "")
     ]
 
 
@@ -237,11 +237,41 @@ def test_a_write_that_a_failover_has_lost_has_a_line_but_sentinels_have_none():
             wait_until(lambda: not group.servers[1].is_replica, 60)
             group.heal()
             wait_until(
-                lambda: old.is_replica and not old.run("EXISTS", "unreplicated") and traffic.lines(), 60
+                lambda: (
+                    old.is_replica
+                    and not old.run("EXISTS", "unreplicated")
+                    and traffic.lines(key="unreplicated")
+                ),
+                60,
             )
-    assert [(line.kind, line.node, line.keys) for line in traffic.lines()] == [
-        ("lost", old.address, ["unreplicated"])
+    assert [(line.kind, line.keys) for line in traffic.lines()] == [
+        ("promoted", []),
+        ("lost", ["unreplicated"]),
     ]
+
+
+def test_the_history_of_a_key_has_the_failover_of_its_own_shard():
+    with Cluster() as cluster:
+        primary, (replica,), (unrelated,) = cluster.node_for("a"), *map(cluster.replicas_for, "ab")
+        with cluster.record_traffic() as traffic:
+            ask(primary.port, "SET", "a", 1)
+            cluster.fail_over(unrelated)
+            primary.kill()
+            cluster.fail_over(replica, force=True)
+    assert [(line.node, line.request) for line in traffic.lines(key="a")] == [
+        (primary.address, "SET a 1"),
+        (
+            replica.address,
+            f"the node takes over from {primary.address}, without any writes that had not reached it",
+        ),
+    ]
+
+
+@pytest.mark.parametrize("pattern", ["größe:1", "*e:?", "gr[^x]*", r"\größe*", "*"])
+def test_any_pattern_finds_a_key_whose_letters_stay_readable(redis_server, pattern):
+    with recorded(redis_server) as (client, traffic):
+        client.call("SET", "größe:1", "日本 \u202e".encode() + b"\xff")
+    assert [line.request for line in traffic.lines(key=pattern)] == [r'SET größe:1 "日本 \xe2\x80\xae\xff"']
 
 
 @pytest.mark.parametrize(
@@ -267,7 +297,13 @@ def test_passwords_are_hidden_even_in_refused_requests(words):
     with Server(config=config) as server, recorded(server) as (client, traffic):
         client.call(*words.split())
     (line,) = traffic.lines()
-    assert "secret" not in str([getattr(line, name) for name in line.__slots__])
+    assert "secret" not in str(line.as_dict())
+
+
+def test_the_timeline_does_not_repeat_a_mistyped_password(redis_server):
+    with pytest.raises(RefusedError, match="secret"):
+        ask(redis_server.port, "ACL", "SETUSER", "ann", "secret")
+    assert redis_server.story.endswith("ACL SETUSER: ERR Error in ACL SETUSER modifier")
 
 
 @pytest.mark.parametrize(

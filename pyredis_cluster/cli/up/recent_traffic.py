@@ -6,7 +6,6 @@ import asyncio
 import json
 import os
 import time
-from dataclasses import asdict
 from typing import TYPE_CHECKING, Any, Final
 
 from pyredis_cluster.deployment.traffic.record import MOST_MB, Record
@@ -46,7 +45,7 @@ class RecentTraffic:
         latest = await find_latest(record, TrafficQuery(**filters | words), limit, first)
         texts = []
         for line in map(make_line, latest.matches):
-            texts.append(json.dumps(asdict(line)) if as_json else str(line))
+            texts.append(json.dumps(line.as_dict()) if as_json else str(line))
             if len(texts) % _LINES_PER_TURN == 0:
                 await asyncio.sleep(0)
         return {

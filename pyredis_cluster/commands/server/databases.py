@@ -104,6 +104,8 @@ def swapdb(call: Call, argv: list[bytes]) -> Reply:
         watches.touch_database(first, replaced_by=second)
         watches.touch_database(second, replaced_by=first)
         first.swap_contents(second)
+        if call.server.recorder is not None:
+            call.server.recorder.note_node("swapped")
         call.server.blocking.signal_database(first_index)
         call.server.blocking.signal_database(second_index)
     call.keyspace.dirty += 1
@@ -128,12 +130,13 @@ def _flush(call: Call, argv: list[bytes], indexes: range | list[int]) -> None:
     if call.server.slot_migrations is not None:
         call.server.slot_migrations.interrupt(argv[0].decode("latin-1"))
     recorder, client = call.server.recorder, call.session.client
+    cause = " by a reset" if client.obeys else ""
     removed = 0
     for index in indexes:
         database = call.keyspace.databases[index]
         call.server.watches.touch_database(database)
         if recorder is not None and database.values:
-            recorder.note_keys("flushed", index, database.values, len(database.values), client=client)
+            recorder.note_keys("flushed", index, database.values, len(database.values), cause, client)
         removed += database.clear_lazily() if is_async else database.clear()
         call.server.blocking.signal_database(index)
     call.server.flushed()

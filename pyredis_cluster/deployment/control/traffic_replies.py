@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.traffic.lines import TrafficLine, make_line
@@ -37,4 +36,4 @@ async def answer_traffic(traffic: Traffic, action: bytes, query: TrafficQuery, *
 
 
 def _to_map(line: TrafficLine) -> dict[str, Reply]:
-    return {name.replace("_", "-"): value for name, value in asdict(line).items()} | {"text": str(line)}
+    return {name.replace("_", "-"): value for name, value in line.as_dict().items()} | {"text": str(line)}

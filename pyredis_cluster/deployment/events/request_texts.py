@@ -24,9 +24,9 @@ _DJANGO_VERSION: Final = re.compile(rb":\d+:")
 _NUMBER: Final = re.compile(rb"[0-9a-f]{8,}(?:-[0-9a-f]{4,})*|\d+")
 
 
-def word_text(word: bytes, most_bytes: int = _MOST_BYTES) -> str:
+def word_text(word: bytes) -> str:
     """Format a key or argument, quoted as by redis-cli if necessary. A long one is truncated."""
-    shown = word[:most_bytes]
+    shown = word[:_MOST_BYTES]
     text = (shown if _needs_no_quotes(shown) else quote_word(shown)).decode()
     return text if shown == word else text + "..."
 

@@ -190,7 +190,9 @@ class NodeObserver:
         name = command_text(entry.command.name) if entry is not None else "unknown command"
         cross_slot_fields, self._cross_slot_fields = self._cross_slot_fields, {}
         code = error.code.decode("utf-8", "replace")
-        self.happened("error_reply", command=name, code=code, message=str(error), **cross_slot_fields)
+        # An error of ACL SETUSER quotes its rule, which may be a password.
+        message = str(error).partition(" '")[0] if name == "ACL SETUSER" else str(error)
+        self.happened("error_reply", command=name, code=code, message=message, **cross_slot_fields)
 
     def replicated_command_failed(self, name: str, request: list[bytes], error: CommandError) -> None:
         """Record that this replica has not applied a command of its primary."""

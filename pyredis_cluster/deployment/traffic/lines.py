@@ -5,16 +5,17 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
-from typing import Final, NamedTuple
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.config.directives import is_sensitive
-from pyredis_cluster.deployment.events.request_texts import command_text, word_text
-from pyredis_cluster.deployment.traffic.reply_texts import reply_text
+from pyredis_cluster.deployment.events.request_texts import command_text
+from pyredis_cluster.deployment.traffic.texts import reply_text, word_text
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.monitoring.notes import MOST_WORD_BYTES, REQUEST_KINDS, Chunk, Note, Sender
 from pyredis_cluster.execution.monitoring.redaction import REDACTED
+from pyredis_cluster.printable import printable
 from pyredis_cluster.version import Version
 
 _MOST_SHOWN_WORDS: Final = 12
@@ -29,11 +30,14 @@ _KEY_TEXTS: Final = {
     "expired": "expired: {keys}",
     "fields_expired": "fields expired in {keys}",
     "evicted": "evicted under {detail}: {keys}",
-    "flushed": "flushed: {keys}",
+    "flushed": "flushed{detail}: {keys}",
     "moved": "moved to {detail}: {keys}",
     "dropped": "deleted here, as another node has the slot now: {keys}",
     "lost": "lost, as the primary's data has replaced this node's: {keys}",
+    "loaded": "loaded from a file: {keys}",
     "started": "the node starts, without any data that it has not saved",
+    "promoted": "the node takes over from {detail}, without any writes that had not reached it",
+    "swapped": "two databases exchange their keys",
 }
 
 
@@ -43,7 +47,8 @@ class TrafficLine:
 
     `kind` is `request`; `waited` after blocking; `multi` or `script` for a command in one; or `discarded` if
     its transaction never ran. For keys it is `expired`, `fields_expired`, `evicted`, `flushed`, `moved`,
-    `dropped` with their slot, or `lost` in a full sync. `started` is the start of a node.
+    `dropped` with their slot, `lost` in a full sync, or `loaded`. For a node it is `started`, `promoted`, or
+    `swapped` after SWAPDB.
 
     `time_s` is the Unix time of the end, and `duration_ms` includes any wait. `node` and `address` are those
     of the server and the client. `client` is its name, or else its library. `command` is a text such as `GET`
@@ -78,6 +83,10 @@ class TrafficLine:
             duration = f"waited {self.duration_ms / 1000:.3f} s"
         return f"{start}{_PREFIXES.get(self.kind, '')}{self.request}  {duration}  {self.reply}"
 
+    def as_dict(self) -> dict[str, Any]:
+        """Return the fields by their names."""
+        return {name: getattr(self, name) for name in self.__slots__}
+
     def __repr__(self) -> str:
         return f"<TrafficLine {self}>"
 
@@ -90,7 +99,8 @@ class Found(NamedTuple):
     sender: Sender
     command: Command | None
     keys: Sequence[bytes]
-    """In a note about keys, only those that were asked for."""
+    wanted_keys: Sequence[bytes]
+    """Those that match a pattern of the query."""
 
 
 def is_request(note: Note) -> bool:
@@ -112,47 +122,46 @@ def make_line(found: Found) -> TrafficLine:
     """Describe a note."""
     note, sender = found.note, found.sender
     name = name_client(note, sender)
-    line = TrafficLine(
+    keys = found.keys if is_request(note) else found.wanted_keys or found.keys
+    names = [key[:MOST_WORD_BYTES].decode("utf-8", "backslashreplace") for key in keys]
+    client = word_text(name) if name else ""
+    common = (
         note.time_ns / 1e9,
         found.chunk.node,
         note.kind,
-        word_text(name) if name else "",
+        client,
         sender.address,
         note.round_trip,
         note.database,
-        [key[:MOST_WORD_BYTES].decode("utf-8", "backslashreplace") for key in found.keys],
-        _describe_request(found) if is_request(note) else _describe_keys(found),
     )
     if not is_request(note):
-        return line
+        return TrafficLine(*common, names, _describe_keys(note, keys))
+    command = command_text(found.command.name if found.command else word_text(note.words[0]))
     reply = _describe_reply(note, found.chunk.version)
-    return replace(
-        line,
-        command=command_text(found.command.name if found.command else word_text(note.words[0])),
-        duration_ms=max(note.elapsed_ns, 0) / 1e6,
-        reply=reply,
-        error=reply.removeprefix("(error) ") if find_error(note) else "",
-    )
+    error = reply.removeprefix("(error) ") if find_error(note) else ""
+    duration_ms = max(note.elapsed_ns, 0) / 1e6
+    return TrafficLine(*common, names, _describe_request(found), command, duration_ms, reply, error)
 
 
-def _describe_keys(found: Found) -> str:
-    count, detail = int(found.note.reply[0]), found.note.reply[1]
-    names = [word_text(key, MOST_WORD_BYTES) for key in found.keys[:_MOST_SHOWN_KEYS]]
-    keys = ", ".join(names)
+def _describe_keys(note: Note, keys: Sequence[bytes]) -> str:
+    count, detail = int(note.reply[0]), note.reply[1]
+    names = [word_text(key, MOST_WORD_BYTES) for key in keys[:_MOST_SHOWN_KEYS]]
+    text = ", ".join(names)
     if not names:
-        keys = f"{counted(count, 'key')}, perhaps also those asked for"
+        text = f"{counted(count, 'key')}, too many to record all their names"
     elif count > len(names):
-        keys += f" and {count - len(names)} more"
-    return _KEY_TEXTS[found.note.kind].format(keys=keys, detail=word_text(detail))
+        text += f" and {count - len(names)} more"
+    return _KEY_TEXTS[note.kind].format(keys=text, detail=printable(detail.decode()))
 
 
 def _describe_request(found: Found) -> str:
     words = _hide_secrets(list(found.note.words), found.chunk.version)
-    texts = [
-        word_text(word, MOST_WORD_BYTES) if word in found.keys else word_text(word)
-        for word in words[:_MOST_SHOWN_WORDS]
-    ]
-    return " ".join(texts if len(words) <= _MOST_SHOWN_WORDS else [*texts, "..."])
+    shown = words[:_MOST_SHOWN_WORDS]
+    texts = [word_text(word, MOST_WORD_BYTES) if word in found.keys else word_text(word) for word in shown]
+    if len(words) > len(shown):
+        later_keys = [key for key in found.wanted_keys[:_MOST_SHOWN_KEYS] if key not in shown]
+        texts += ["...", *(word_text(key, MOST_WORD_BYTES) for key in later_keys)]
+    return " ".join(texts)
 
 
 def _hide_secrets(words: list[bytes], version: Version) -> list[bytes]:

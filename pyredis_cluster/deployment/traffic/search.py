@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import heapq
+import re
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,7 +18,7 @@ from pyredis_cluster.deployment.traffic.lines import Found, find_error, is_reque
 from pyredis_cluster.deployment.traffic.record import MOST_MB, Record
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.interfaces.control import TrafficQuery
-from pyredis_cluster.execution.monitoring.notes import Chunk, Note, Sender
+from pyredis_cluster.execution.monitoring.notes import NODE_KINDS, Chunk, Note, Sender
 from pyredis_cluster.execution.table import CommandTable, key_positions
 from pyredis_cluster.protocol.glob import compile_glob
 from pyredis_cluster.server.errors import StateError
@@ -36,7 +37,8 @@ def find_all(record: Record, query: TrafficQuery) -> list[Found]:
     if record.first_number:
         raise StateError(f"the traffic has exceeded the record's {MOST_MB} MB: record a shorter part of it")
     search = _Search(record, query)
-    return _merge_nodes([list(search.match(chunk)) for chunk in record.chunks])
+    matches = _merge_nodes([list(search.match(chunk)) for chunk in record.chunks])
+    return _drop_unrelated_nodes(matches) if query.keys else matches
 
 
 async def find_latest(
@@ -55,6 +57,8 @@ async def find_latest(
             add(latest_times, found.note.time_ns)
         await asyncio.sleep(0)
     matches = _merge_nodes(reversed(parts))
+    if query.keys and not first and len(matches) <= limit:  # Otherwise the keys' past is unknown.
+        matches = _drop_unrelated_nodes(matches)
     return Latest(matches[max(len(matches) - limit, 0) :], len(matches) > limit)
 
 
@@ -64,6 +68,20 @@ def _merge_nodes(parts: Iterable[list[Found]]) -> list[Found]:
     for part in filter(None, parts):
         by_node[part[0].chunk.node] += part
     return list(heapq.merge(*by_node.values(), key=lambda found: found.note.time_ns))
+
+
+def _drop_unrelated_nodes(matches: list[Found]) -> list[Found]:
+    """Keep a line about a node, such as its start, only if the wanted keys have been on that node."""
+    ports = set()
+    related = []
+    for found in matches:
+        port = found.chunk.node.rpartition(":")[2]
+        if found.note.kind not in NODE_KINDS:
+            ports.add(port)
+        elif ports.isdisjoint([port, found.note.reply[1].decode().rpartition(":")[2]]):
+            continue
+        related.append(found)
+    return related
 
 
 def select_work(matches: Iterable[Found]) -> list[Found]:
@@ -90,12 +108,19 @@ class _Search:
         self._record = record
         self._query = query
         self._key_matchers = list(map(compile_glob, query.keys))
+        self._key_parts = list(map(_find_literal_part, query.keys))
         self._client_matchers = list(map(compile_glob, query.clients))
         self._commands = {b"|".join(name.lower().split()) for name in query.commands}
         self._tables: dict[tuple[Version, tuple[Any, ...]], CommandTable] = {}
 
     def match(self, chunk: Chunk) -> Iterator[Found]:
         """Yield the matches in a chunk, oldest first."""
+        if (
+            self._key_parts
+            and chunk.names_all_keys
+            and not any(part in chunk.data for part in self._key_parts)
+        ):
+            return
         dialect = chunk.version, chunk.modules
         if dialect not in self._tables:
             self._tables[dialect] = CommandTable(commands_with(*dialect))
@@ -107,13 +132,15 @@ class _Search:
                 continue
             if is_request(note):
                 command, keys = _parse(self._tables[dialect], note)
-                if self._is_wanted_request(note, keys):
-                    yield Found(note, chunk, sender, command, keys)
+                wanted = self._select_keys(keys)
+                if self._is_wanted_command(note) and (wanted or not self._key_matchers):
+                    yield Found(note, chunk, sender, command, keys, wanted)
             elif not self._commands:
-                keys = self._select_keys(note.words)
-                may_have_others = note.kind == "started" or int(note.reply[0]) > len(note.words)
-                if keys or may_have_others:
-                    yield Found(note, chunk, sender, None, keys)
+                wanted = self._select_keys(note.words)
+                if wanted or not self._key_matchers:
+                    yield Found(note, chunk, sender, None, note.words, wanted)
+                elif note.kind in NODE_KINDS or int(note.reply[0]) > len(note.words):
+                    yield Found(note, chunk, sender, None, [], [])
 
     def _has_wanted_outcome(self, note: Note) -> bool:
         slower_than_ms = self._query.slower_than_ms
@@ -132,18 +159,20 @@ class _Search:
         names = (name, sender.library, address, as_shown)
         return any(matches(each) for matches in self._client_matchers for each in names)
 
-    def _is_wanted_request(self, note: Note, keys: Sequence[bytes]) -> bool:
+    def _is_wanted_command(self, note: Note) -> bool:
         name = note.words[0].lower()
         if name == b"fault":
             return False
-        if self._commands and self._commands.isdisjoint([name, b"|".join(note.words[:2]).lower()]):
-            return False
-        return not self._key_matchers or name == b"swapdb" or bool(self._select_keys(keys))
+        return not self._commands or not self._commands.isdisjoint([name, b"|".join(note.words[:2]).lower()])
 
     def _select_keys(self, keys: Sequence[bytes]) -> Sequence[bytes]:
-        if not self._key_matchers:
-            return keys
         return [key for key in keys if any(matches(key) for matches in self._key_matchers)]
+
+
+def _find_literal_part(pattern: bytes) -> bytes:
+    """Return some bytes that each key with this pattern has, so that most chunks need not be unpacked."""
+    simple_start = re.split(rb"[\[\\]", pattern)[0]
+    return max(re.split(rb"[*?]", simple_start), key=len)
 
 
 def _parse(table: CommandTable, note: Note) -> tuple[Command | None, Sequence[bytes]]:

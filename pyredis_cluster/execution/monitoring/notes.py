@@ -18,9 +18,11 @@ _MARSHAL_VERSION: Final = 2
 """Later versions look for shared objects, which takes longer than copying them."""
 
 RequestKind = Literal["request", "waited", "multi", "discarded", "script"]
-KeysKind = Literal["expired", "fields_expired", "evicted", "flushed", "moved", "dropped", "lost", "started"]
+KeysKind = Literal["expired", "fields_expired", "evicted", "flushed", "moved", "dropped", "lost", "loaded"]
+NodeKind = Literal["started", "promoted", "swapped"]
 REQUEST_KINDS: Final = frozenset(get_args(RequestKind))
-KINDS: Final = get_args(RequestKind) + get_args(KeysKind)
+NODE_KINDS: Final = frozenset(get_args(NodeKind))
+KINDS: Final = get_args(RequestKind) + get_args(KeysKind) + get_args(NodeKind)
 
 
 class Note(NamedTuple):
@@ -30,12 +32,12 @@ class Note(NamedTuple):
     script has no time there, and gets that of the next note. Its reply may be an integer or a short string.
 
     In a note about keys, `words` has these keys, or their first `MOST_WORDS`. `reply` then has their number,
-    and a detail such as their new node.
+    and a detail such as their new node. A note about a node has no keys.
     """
 
     time_ns: int
     elapsed_ns: int
-    kind: RequestKind | KeysKind
+    kind: RequestKind | KeysKind | NodeKind
     client_id: int
     client_name: bytes
     round_trip: int
@@ -64,6 +66,8 @@ class Chunk(NamedTuple):
     modules: tuple[Any, ...]
     senders: dict[int, Sender]
     last_ns: int
+    names_all_keys: bool
+    """False if a note concerns keys whose names are not in `data`."""
     data: bytes
 
     def read_notes(self) -> list[Note]:

@@ -19,6 +19,7 @@ from pyredis_cluster.execution.monitoring.notes import (
     REQUEST_KINDS,
     Chunk,
     KeysKind,
+    NodeKind,
     Sender,
     pack_notes,
 )
@@ -57,6 +58,7 @@ class Recorder:
         self._node = node
         self._keep = keep
         self._senders: dict[Session, None] = {}
+        self._names_all_keys = True
         self._timer: Timer | None = None
         self._sealed_at = 0
         """The count of bytes in and out at the latest seal."""
@@ -145,13 +147,20 @@ class Recorder:
         client: Session | None = None,
     ) -> None:
         """Note that `count` keys have gone, perhaps because of a `client`. A replica leaves that out."""
-        if self._server.config.replica_of is None or kind in ("lost", "started"):
+        if self._server.config.replica_of is None or kind == "lost":
             client = client if client is not None and client.recorder is self else None
             self._begin_notes(client)
             words = list(islice(keys, MOST_WORDS))
+            self._names_all_keys &= count == len(words)
             self._notes.append(
                 self._make_note(client, kind, database, words, [b"%d" % count, detail.encode()])
             )
+
+    def note_node(self, kind: NodeKind, former_primary: str = "") -> None:
+        """Note a change that can affect any key of this node, or of its former primary at that address."""
+        self._begin_notes(None)
+        self._names_all_keys = False
+        self._notes.append(self._make_note(None, kind, 0, [], [b"0", former_primary.encode()]))
 
     def _make_note(
         self,
@@ -202,8 +211,11 @@ class Recorder:
         if len(data) > MOST_WORD_BYTES * len(notes) or server.table.has_renamed:
             data = pack_notes(list(map(self._shorten, notes)))
         modules, last_ns = server.config.optional_modules, notes[-1][0] or server.unix_ns()
-        chunk = Chunk(self._node, server.run_id, server.version, modules, senders, last_ns, data)
+        chunk = Chunk(
+            self._node, server.run_id, server.version, modules, senders, last_ns, self._names_all_keys, data
+        )
         notes.clear()
+        self._names_all_keys = True
         self._keep(chunk)
 
     def _shorten(self, note: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -166,6 +166,8 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         side, replication = self._side, self._state.replication
         if side.primary is None:
             return
+        if self._state.recorder is not None:
+            self._state.recorder.note_node("promoted", "{}:{}".format(*side.primary))
         side.unfollow(self._now_s())
         self._link.carry_out()
         replication.shift_id(self._state.background_random)

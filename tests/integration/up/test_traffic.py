@@ -67,6 +67,21 @@ def test_the_past_of_a_key_outlasts_its_node(tmp_path, shape, hosting):
         up.run("down")
 
 
+def test_load_and_reset_are_in_the_history_of_a_key(tmp_path):
+    (tmp_path / "seed.redis").write_text('SET a 1\nSET "" 2\n')
+    up = DetachedUp(tmp_path, "--port", "auto", "--standalone")
+    up.up()
+    try:
+        up.run("load", "seed.redis")
+        assert [each["key"] for each in json.loads(up.run("keys", "--json"))] == ["", "a"]
+        up.run("reset", "--yes")
+        requests = [line["request"] for line in lines_of(up, "--key", "a")]
+        assert requests == ["loaded from a file: a and 1 more", "flushed by a reset: a and 1 more"]
+        assert "*cart:*" in up.run("traffic", "--key", "cart:*")
+    finally:
+        up.run("down")
+
+
 def test_follow_prints_each_new_line_once_until_the_end(tmp_path):
     up = DetachedUp(tmp_path, "--port", "auto", "--standalone")
     up.up()
@@ -84,7 +99,7 @@ def test_follow_prints_each_new_line_once_until_the_end(tmp_path):
                 assert follower.process.wait(30) == 0
                 text = follower.text()
         assert [line.split()[-1] for line in text.splitlines() if "INCR" in line] == ["2", "3", "4"]
-        assert "--all shows more" in text
+        assert "which --all shows" in text
     finally:
         up.run("down")
 

@@ -47,7 +47,7 @@ def _find_keys(node: LocalNode, pattern: bytes) -> dict[int, list[bytes]]:
     """Return the matching keys of each database. O(keys)."""
     if node.server.loading.is_active:
         raise StateError("it is still loading its data.")
-    matches = compile_glob(pattern)
+    matches = compile_glob(pattern) if pattern != b"*" else lambda key: True  # Even the empty one.
     return {db.index: list(filter(matches, db.values)) for db in node.server.state.keyspace.databases}
 
 

@@ -9,6 +9,8 @@ import asyncio
 import base64
 import os
 import pickle
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 from typing import Any, Final
 
@@ -219,6 +221,10 @@ def _write_keys(node: LocalNode, writes: list[KeyWrite]) -> int:
         if request[1] in databases[database].values:
             replaced_count += 1
     apply_unchecked(node.server, requests)
+    if (recorder := node.server.state.recorder) is not None:
+        for database, group in groupby(writes, itemgetter(1)):
+            keys = [request[1] for _, _, request in group]
+            recorder.note_keys("loaded", database, keys, len(keys))
     return replaced_count
 
 
