@@ -31,14 +31,17 @@ class TrafficRecording:
         self._call = call
         """Calls a function in the servers' thread."""
         self._record: Record | None = None
+        self._is_open = False
 
     def __enter__(self) -> Self:
         record = self._record = Record()
         self._call(lambda: at_once(self._traffic.begin(record)))
+        self._is_open = True
         return self
 
     def __exit__(self, *_: object) -> None:
         record = self._require_record()
+        self._is_open = False
         self._call(lambda: at_once(self._traffic.end(record)))
 
     def __str__(self) -> str:
@@ -57,6 +60,8 @@ class TrafficRecording:
 
     def _find(self, query: TrafficQuery = _EVERYTHING) -> list[Found]:
         record = self._require_record()
+        if not self._is_open:  # The servers may have stopped since.
+            return find_all(record, query)
 
         def find() -> list[Found]:
             at_once(self._traffic.catch_up())
