@@ -100,7 +100,7 @@ def test_logs_and_down_in_another_folder_say_how_to_choose_a_named_cluster(call:
         assert done.returncode == exit_code
         assert headline.startswith("No deployment of this project is running")
         assert cluster.startswith("  cache: 127.0.0.1:")
-        assert advice == "Choose one with --name NAME."
+        assert advice == "To use one, go to its folder, or choose it with --name NAME."
     assert call("down", "cache").returncode == 0
 
 

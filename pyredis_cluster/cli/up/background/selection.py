@@ -64,19 +64,22 @@ def _find_in_project(project: CurrentProject) -> StateDirectory | None:
     """Return the deployment of the project's nearest folder that has one.
 
     One that has ended counts too, so that a second `down` does not stop that of an outer folder, or one that
-    has run beside the usual one.
+    has run beside the usual one. But it gives way to one that was started after its end.
     """
     usual = _find_usual(project)
     if usual is not None and usual.is_occupied():
         return usual
     state_dirs = list_state_directories()
+    ended = []
     for folder in project.folders:
         if candidates := [each for each in state_dirs if each.was_started_in(folder)]:
             chosen = _choose_among(candidates)
             if usual is not None and usual.was_started_in(folder):
-                return max(chosen, usual, key=_time_of_last_start_or_end)
-            return chosen
-    return usual
+                chosen = max(chosen, usual, key=_time_of_last_start_or_end)
+            if chosen.is_occupied():
+                return max([*ended, chosen], key=_time_of_last_start_or_end)
+            ended.append(chosen)
+    return ended[0] if ended else usual
 
 
 def _find_usual(project: CurrentProject) -> StateDirectory | None:
@@ -148,8 +151,9 @@ def not_running_message(selector: ClusterSelector) -> str:
     if not others:
         return f"No deployment {selector} is running."
     lines = [f"No deployment {selector} is running. These are:", *map(_describe, others)]
-    if not (selector.name or selector.directory) and any(other.name for other in others):
-        lines.append("Choose one with --name NAME.")
+    if not (selector.name or selector.directory):
+        by_name = ", or choose it with --name NAME" if any(other.name for other in others) else ""
+        lines.append(f"To use one, go to its folder{by_name}.")
     return "\n".join(lines)
 
 

@@ -100,11 +100,13 @@ def test_a_deployment_of_the_home_directory_is_found_only_there(user):
 
 
 def test_the_nearest_deployment_wins_even_after_its_end(user):
-    user.up("shop")
+    outer = user.up("shop")
     inner = user.up("shop/demo")
     assert user.find("shop/demo/src") == inner
     user.down(inner)
     assert user.find("shop/demo/src") is None
+    user.down(outer)
+    assert user.up("shop") == user.find("shop/demo/src")
 
 
 def test_among_several_deployments_only_the_unnamed_one_is_chosen(user):
