@@ -84,10 +84,13 @@ def sections_of(path):
     return {section.splitlines()[0][4:]: section.splitlines() for section in sections}
 
 
-def played(lines, port):
-    """The lines of a section, with the replies of the server on `port` in place of the recorded ones."""
+def played(lines, port, *, reloads=False):
+    """The lines of a section, with the replies of the server on `port` in place of the recorded ones.
+
+    With `reloads`, the server saves and loads all data before each command.
+    """
     requests = [line for line in lines if line.startswith(">")]
-    replies = zip(*(_replies(requests, port, protocol) for protocol in (2, 3)), strict=True)
+    replies = zip(*(_replies(requests, port, protocol, reloads) for protocol in (2, 3)), strict=True)
     result = []
     for line in lines:
         if line.startswith(">"):
@@ -98,11 +101,21 @@ def played(lines, port):
     return result
 
 
-def _replies(requests, port, protocol):
+def _replies(requests, port, protocol, reloads):
+    replies = []
     with Talk(port, protocol) as talk:
         talk.ask("FLUSHALL")
-        marked = [line.partition(" ") for line in requests]
-        return [notation(talk.ask(*split_words(words.encode())), mark) for mark, _, words in marked]
+        for line in requests:
+            if reloads:
+                _reload(port)
+            mark, _, words = line.partition(" ")
+            replies.append(notation(talk.ask(*split_words(words.encode())), mark))
+    return replies
+
+
+def _reload(port):
+    with Talk(port) as talk:
+        assert notation(talk.ask("DEBUG", "RELOAD")) == "+OK"
 
 
 if __name__ == "__main__":

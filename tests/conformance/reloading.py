@@ -1,0 +1,106 @@
+"""Rewrites a transcript section so that all data is saved and loaded before each of its steps.
+
+The real server gets the same reloads. So most of their effects, such as smaller encodings or a failed WATCH,
+need no exception here.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import pairwise
+
+from tests.conformance.transcript import Section, Step
+
+RELOAD = Step(line=0, text="DEBUG RELOAD", client=99, words=(b"DEBUG", b"RELOAD"))
+"""It has its own connection, since those of a section may be blocked, subscribed or in a transaction."""
+
+_GROUPS_WITHOUT_VALUES = {
+    *("acl", "cluster", "connection", "errors_arity", "protocol", "pubsub", "script_debugger", "statistics"),
+    *("tracking", "after_7_2/cluster", "after_7_2/slot_migration"),
+}
+"""These are about clients, counters and nodes. In `tracking`, each reload would also invalidate all keys."""
+_GROUPS_THAT_SAVE = {"append_only", "persistence", "replica", "replication", "after_7_2/replication"}
+"""These start, delay and break saves and syncs themselves."""
+LEFT_OUT = {
+    # The real Redis 8.8 cannot load the file that it saves here.
+    ("after_7_2/streams", "trimming with a policy leaves an empty node"),
+    # It slows down saving, so a reload times out on both servers.
+    ("after_7_2/valkey_server", "BGSAVE CANCEL"),
+    # A known difference: in this mode Valkey drops expired keys when it loads, and we keep them.
+    ("after_7_2/valkey_server", "import mode"),
+}
+"""Single sections, by group and name."""
+OTHER_ENCODINGS = {
+    # Redis keeps a listpack that has only integers left. We load it as an intset.
+    ("sets", "set encodings"),
+    ("sets", "order and encoding of combined sets"),
+    # Redis keeps some short lists as quicklists. We load them as listpacks.
+    ("lists", "list encodings"),
+    ("lists", "back to a small encoding"),
+    # Redis keeps `listpackex` for a hash whose last TTL was removed. We load it as a listpack.
+    ("after_7_2/hash_fields", "HEXPIRE and its relatives"),
+    ("after_7_2/hash_fields", "encodings"),
+    ("after_7_2/hash_fields", "the encoding after each command"),
+}
+"""Known differences after a load. In these sections, OBJECT ENCODING is not compared."""
+
+_TTL_UNITS_MS = {
+    **dict.fromkeys((b"PX", b"PSETEX", b"PEXPIRE", b"HPEXPIRE", b"RESTORE"), 1),
+    **dict.fromkeys((b"EX", b"SETEX", b"EXPIRE", b"HEXPIRE"), 1000),
+}
+"""The options, and the commands with their key, that stand before a TTL."""
+_DELAY_MS = 5000
+"""How far one server may get ahead of the other, since reloads take time."""
+_TOLERANCES = {b"TTL": _DELAY_MS // 1000, b"HTTL": _DELAY_MS // 1000, b"PTTL": _DELAY_MS, b"HPTTL": _DELAY_MS}
+
+
+def is_about_values(group: str) -> bool:
+    """Whether the transcript is worth running with reloads."""
+    return group not in _GROUPS_WITHOUT_VALUES | _GROUPS_THAT_SAVE
+
+
+def _sets_short_ttl(step: Step) -> bool:
+    """Whether the step sets a TTL that may end before a reload on one server, and after it on the other."""
+    words = [word.upper() for word in step.words]
+    if words and words[0] in _TTL_UNITS_MS:
+        del words[1:2]  # the key
+    return any(
+        before in _TTL_UNITS_MS and word.isdigit() and 0 < int(word) * _TTL_UNITS_MS[before] < _DELAY_MS
+        for before, word in pairwise(words)
+    )
+
+
+def can_reload(section: Section) -> bool:
+    """False if the section is `LEFT_OUT`, or may wait for a short TTL, which `with_reloads` never sets."""
+    if (section.group, section.name) in LEFT_OUT:
+        return False
+    waits = any(step.action in ("until", "read") for step in section.steps)
+    return not (waits and any(map(_sets_short_ttl, section.steps)))
+
+
+def _comparison(section: Section, step: Step) -> str:
+    words = [word.upper() for word in step.words[:2]]
+    if not words or step.comparison in ("!", "?"):
+        return step.comparison
+    if words[0] == b"INFO":
+        return "!"  # The reloads change the statistics.
+    if words == [b"OBJECT", b"ENCODING"] and (section.group, section.name) in OTHER_ENCODINGS:
+        return "!"
+    tolerance = int(step.comparison[1:]) if step.comparison.startswith("?") else 0
+    if words[0] in _TOLERANCES:
+        return f"?{max(tolerance, _TOLERANCES[words[0]])}"
+    if words[0] == b"XINFO" and tolerance:
+        return f"?{max(tolerance, _DELAY_MS)}"  # idle times
+    return step.comparison
+
+
+def with_reloads(section: Section) -> Section:
+    """The section with `RELOAD` before each step that sends something, and without short TTLs."""
+    steps: list[Step] = []
+    for step in section.steps:
+        if _sets_short_ttl(step):
+            continue
+        if step.words:
+            steps.append(replace(RELOAD, line=step.line))
+        steps.append(replace(step, comparison=_comparison(section, step)))
+    return replace(section, steps=tuple(steps))
