@@ -1,4 +1,4 @@
-"""Rewrites a transcript section so that all data is saved and loaded before each of its steps.
+"""Runs a transcript section so that all data is saved and loaded before each of its steps.
 
 The real server gets the same reloads. So most of their effects, such as smaller encodings or a failed WATCH,
 need no exception here.
@@ -6,9 +6,12 @@ need no exception here.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise
 
+from tests.conformance.personalities import Pair
+from tests.conformance.runner import run_section
 from tests.conformance.transcript import Section, Step
 
 RELOAD = Step(line=0, text="DEBUG RELOAD", client=99, words=(b"DEBUG", b"RELOAD"))
@@ -71,7 +74,7 @@ def _sets_short_ttl(step: Step) -> bool:
 
 
 def can_reload(section: Section) -> bool:
-    """False if the section is `LEFT_OUT`, or may wait for a short TTL, which `with_reloads` never sets."""
+    """False if the section is `LEFT_OUT`, or may wait for a short TTL, which `_with_reloads` never sets."""
     if (section.group, section.name) in LEFT_OUT:
         return False
     waits = any(step.action in ("until", "read") for step in section.steps)
@@ -82,8 +85,8 @@ def _comparison(section: Section, step: Step) -> str:
     words = [word.upper() for word in step.words[:2]]
     if not words or step.comparison in ("!", "?"):
         return step.comparison
-    if words[0] == b"INFO":
-        return "!"  # The reloads change the statistics.
+    if words[0] in (b"INFO", b"SLOWLOG"):
+        return "!"  # These also show the reloads.
     if words == [b"OBJECT", b"ENCODING"] and (section.group, section.name) in OTHER_ENCODINGS:
         return "!"
     tolerance = int(step.comparison[1:]) if step.comparison.startswith("?") else 0
@@ -94,7 +97,7 @@ def _comparison(section: Section, step: Step) -> str:
     return step.comparison
 
 
-def with_reloads(section: Section) -> Section:
+def _with_reloads(section: Section) -> Section:
     """The section with `RELOAD` before each step that sends something, and without short TTLs."""
     steps: list[Step] = []
     for step in section.steps:
@@ -104,3 +107,34 @@ def with_reloads(section: Section) -> Section:
             steps.append(replace(RELOAD, line=step.line))
         steps.append(replace(step, comparison=_comparison(section, step)))
     return replace(section, steps=tuple(steps))
+
+
+def run_with_own_files(servers: Pair, section: Section, resp: int) -> Iterator[tuple[Step, bytes, bytes]]:
+    """Like `Pair.run`, but before each step each server saves its data and loads it again."""
+    return servers.run(_with_reloads(section), resp)
+
+
+def _with_numbered_files(section: Section, *reload_options: bytes) -> Section:
+    steps: list[Step] = []
+    for number, step in enumerate(_with_reloads(section).steps):
+        if step.client == RELOAD.client:
+            steps.append(replace(step, words=(b"CONFIG", b"SET", b"dbfilename", b"step-%d.rdb" % number)))
+            steps.append(replace(step, words=(*step.words, *reload_options)))
+        else:
+            steps.append(step)
+    return replace(section, steps=tuple(steps))
+
+
+def run_with_real_files(servers: Pair, section: Section, resp: int) -> Iterator[tuple[Step, bytes, bytes]]:
+    """Like `run_with_own_files`, but our server loads the files that the real one has saved.
+
+    Only these have the compact forms of values, such as listpacks and intsets.
+    """
+    saving = _with_numbered_files(section)
+    real = run_section(servers.real, saving, resp)
+    directory = servers.ours.server.directory
+    files = [file.replace(directory / file.name) for file in servers.real.server.directory.glob("step-*.rdb")]
+    ours = run_section(servers.ours, _with_numbered_files(section, b"NOSAVE"), resp)
+    for file in files:
+        file.unlink()
+    return zip(saving.steps, real, ours, strict=True)

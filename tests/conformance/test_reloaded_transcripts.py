@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from pyredis_cluster.version import has
+from pyredis_cluster.version import DEFAULT, has
 from pyredis_cluster.version import version as redis_version
 from tests.conformance.comparison import same_reply
 from tests.conformance.personalities import (
@@ -27,7 +27,8 @@ from tests.conformance.reloading import (
     RELOAD,
     can_reload,
     is_about_values,
-    with_reloads,
+    run_with_own_files,
+    run_with_real_files,
 )
 from tests.conformance.transcript import Section, all_groups, load_group, newer_groups
 from tests.conformance.verdicts import Difference
@@ -36,6 +37,7 @@ pytestmark = pytest.mark.real_server
 
 SAMPLE = ["generic", "hashes", "scan", "sets", "streams"]
 """Short transcripts that together use each type of Redis 7.2."""
+RUNNERS = {"own_files": run_with_own_files, "real_files": run_with_real_files}
 
 pair = pytest.fixture(started_pairs, scope="module", name="pair")
 
@@ -53,19 +55,23 @@ def _sections(version: str, group: str, resp: int, cluster: bool) -> list[Sectio
 def _cases() -> Iterator[object]:
     runs = [("7.2", all_groups(), 2, False), ("7.2", all_groups(), 3, True)]
     for version in COMPARED:
-        runs.append((version, [*(all_groups() if EVERYTHING else SAMPLE), *newer_groups()], 2, False))
+        newer = newer_groups() if redis_version(version) > DEFAULT else []
+        runs.append((version, [*(all_groups() if EVERYTHING else SAMPLE), *newer], 2, False))
     for version, groups, resp, cluster in runs:
         for group in filter(is_about_values, groups):
             if group in newer_groups() and not _sections(version, group, resp, cluster):
                 continue
             level = 2 if version == "7.2" and group in SAMPLE and not cluster else 3
             name = f"{version}-{group}-{'c' if cluster else 'r'}{resp}"
-            yield pytest.param(version, group, resp, cluster, id=name, marks=pytest.mark.level(level))
+            for files in RUNNERS:
+                yield pytest.param(
+                    version, group, resp, cluster, files, id=f"{name}-{files}", marks=pytest.mark.level(level)
+                )
 
 
-@pytest.mark.parametrize(("version", "group", "resp", "cluster"), list(_cases()))
+@pytest.mark.parametrize(("version", "group", "resp", "cluster", "files"), list(_cases()))
 def test_replies_after_a_reload(
-    version: str, group: str, resp: int, cluster: bool, pair: Callable[[str, bool], Pair]
+    version: str, group: str, resp: int, cluster: bool, files: str, *, pair: Callable[[str, bool], Pair]
 ) -> None:
     servers = pair(version, cluster)
     found: list[str] = []
@@ -74,8 +80,8 @@ def test_replies_after_a_reload(
         known = [each for each in differences() if each.covers(version, section, resp=resp, cluster=cluster)]
         if any("crashes" in each.marks for each in known):
             continue
-        reloaded = with_reloads(for_release(servers.real.program, section, resp))
-        for step, real, ours in servers.run(reloaded, resp):
+        released = for_release(servers.real.program, section, resp)
+        for step, real, ours in RUNNERS[files](servers, released, resp):
             if step.client == RELOAD.client:
                 reloads += 1
                 is_right = ours == b"+OK\r\n"
