@@ -142,6 +142,15 @@ class _Lane:
             self._timer.cancel()
             self._timer = None
 
+    def close(self) -> None:
+        """Deliver nothing more, and drop the reference to the connection."""
+        self.clear()
+        self._deliver = _discard
+
+
+def _discard(item: object) -> None:
+    pass
+
 
 class _Pause:
     """Makes the data behind it in a queue wait until `end_s`, for the fault with the given number."""
@@ -291,6 +300,14 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
             self._is_told = True
             self._lost(self)
             self._protocol.connection_lost(error)
+            self._break_cycles()
+
+    def _break_cycles(self) -> None:
+        """Break the reference cycles of a closed connection. The garbage collector may never visit it."""
+        self._in.close()
+        self._out.close()
+        self._protocol = asyncio.Protocol()
+        self._flow.protocol = None
 
     def _hand_in(self, item: Any) -> None:
         if isinstance(item, bytes):

@@ -14,6 +14,7 @@ import pytest
 
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.server.faults.network import faulty_connection_of
 from tests.support.inloop import peer, serving, until
 from tests.support.wire import ConnectionClosedError, encode
 
@@ -291,17 +292,19 @@ class TestClientsThatDoNotRead:
 @pytest.mark.parametrize(
     "words", ["PING", "MULTI", "WATCH k", "SUBSCRIBE c", "BLPOP k 9", "CLIENT TRACKING ON"]
 )
+@pytest.mark.parametrize("faults", ["no", "yes"])
 @pytest.mark.both_loops
-async def test_a_client_is_freed_without_the_garbage_collector(words):
-    async with serving(hz=500) as server:
+async def test_a_client_is_freed_without_the_garbage_collector(words, faults):
+    async with serving(hz=500, enable_fault_command=faults) as server:
         gc.disable()
         try:
             async with peer(server) as client:
                 client.send(encode(words.split()))
                 await until(lambda: server.state.statistics.reads_processed)
                 connection = weakref.ref(next(iter(server.clients.connections)))
+                wrappers = weakref.WeakSet(filter(None, [faulty_connection_of(connection())]))
             async with peer(server):  # periodic tasks remember clients until they look at others
-                await until(lambda: connection() is None)
+                await until(lambda: connection() is None and not wrappers)
         finally:
             gc.enable()
 

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import shutil
 import ssl
 import subprocess
+import weakref
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -349,3 +351,21 @@ async def test_information(certificates: Certificates) -> None:
             client_line, info = await client.call("CLIENT", "LIST"), await client.call("INFO", "server")
             assert b"laddr=127.0.0.1:%d" % port in client_line
             assert b"listener2:name=tls,bind=127.0.0.1,port=%d\r\n" % port in info
+
+
+@pytest.mark.parametrize("faults", ["no", "yes"])
+@pytest.mark.both_loops
+async def test_a_client_is_freed_without_the_garbage_collector(
+    certificates: Certificates, faults: str
+) -> None:
+    context = client_context(certificates)
+    async with serving_tls(certificates, hz=500, enable_fault_command=faults) as server:
+        gc.disable()
+        try:
+            async with peer(server, tls=context) as client:
+                assert await client.call("PING") == PONG
+                transport = weakref.ref(next(iter(server.clients.connections)).transport)
+            async with peer(server):  # periodic tasks remember clients until they look at others
+                await until(lambda: transport() is None)
+        finally:
+            gc.enable()
