@@ -2,17 +2,22 @@
 
 A finite number is a `Fraction` that fits the format: 64 bits of significand, and an absolute value below
 2**16384. An infinite one is a `float`. Every operation rounds to nearest, ties to even.
+
+The steps of an operation use pairs of integers, because arithmetic with `Fraction` is much slower.
 """
 
 from __future__ import annotations
 
 import re
-from decimal import Context, Decimal
+from decimal import Context, Decimal, InvalidOperation
 from fractions import Fraction
+from math import inf
 
 from pyredis_cluster.protocol.errors import NOT_A_FLOAT, CommandError
 
 LongDouble = Fraction | float
+_Ratio = tuple[int, int]
+"""A numerator and a positive denominator, which may have common factors."""
 
 _SIGNIFICAND_BITS = 64
 _LEAST_EXPONENT = -16445
@@ -21,6 +26,8 @@ _MAX_TEXT_BYTES = 5 * 1024
 _FRACTION_DIGITS = 17
 # Longer integers are converted to text in parts, because Python refuses to convert very long ones at once.
 _DIGITS_AT_ONCE = 4000
+_PART = 10**_DIGITS_AT_ONCE
+_FRACTION_SCALE = 10**_FRACTION_DIGITS
 
 LARGEST = Fraction((1 << _SIGNIFICAND_BITS) - 1 << _MOST_EXPONENT - _SIGNIFICAND_BITS)
 """The highest finite number."""
@@ -37,13 +44,16 @@ def long_double(text: bytes, error: str = NOT_A_FLOAT) -> LongDouble:
     """
     if not text or len(text) >= _MAX_TEXT_BYTES:
         raise CommandError(error)
-    if _INFINITY.fullmatch(text):
+    if _DECIMAL.fullmatch(text):
+        exact = _decimal(text)
+    elif _INFINITY.fullmatch(text):
         return float(text)
-    exact = _decimal(text) if _DECIMAL.fullmatch(text) else _hexadecimal(text)
+    else:
+        exact = _hexadecimal(text)
     if exact is None:
         raise CommandError(error)
-    number = _rounded(exact)
-    if isinstance(number, float) or (number == 0 and exact != 0):
+    number = _rounded(*exact)
+    if isinstance(number, float) or (exact[0] and not number):
         raise CommandError(error)
     return number
 
@@ -58,7 +68,10 @@ def rounded_sum(left: LongDouble, right: LongDouble) -> LongDouble:
     """The rounded sum, which may be infinite or NaN."""
     if isinstance(left, float) or isinstance(right, float):
         return sum(each for each in (left, right) if isinstance(each, float))
-    return _rounded(left + right)
+    left_numerator, left_denominator = left.as_integer_ratio()
+    right_numerator, right_denominator = right.as_integer_ratio()
+    numerator = left_numerator * right_denominator + right_numerator * left_denominator
+    return _rounded(numerator, left_denominator * right_denominator)
 
 
 def format_significant(number: LongDouble) -> bytes:
@@ -75,25 +88,30 @@ def format_significant(number: LongDouble) -> bytes:
 
 def format_long_double(number: Fraction) -> bytes:
     """Format a number like C's `%.17Lf`, without zeros at the end of the fraction."""
-    scaled = abs(_nearest(number.numerator * 10**_FRACTION_DIGITS, number.denominator))
-    whole, fraction = divmod(scaled, 10**_FRACTION_DIGITS)
+    numerator, denominator = number.as_integer_ratio()
+    scaled = _nearest(abs(numerator) * _FRACTION_SCALE, denominator)
+    whole, fraction = divmod(scaled, _FRACTION_SCALE)
     text = _decimal_digits(whole)
     if fraction:
-        text += "." + str(fraction).zfill(_FRACTION_DIGITS).rstrip("0")
-    return (f"-{text}" if number < 0 and scaled else text).encode("ascii")
+        text += (b".%0*d" % (_FRACTION_DIGITS, fraction)).rstrip(b"0")
+    return b"-" + text if numerator < 0 and scaled else text
 
 
-def _decimal(text: bytes) -> Fraction | None:
-    number = Decimal(text.decode("ascii"))
+def _decimal(text: bytes) -> _Ratio | None:
+    try:
+        number = Decimal(text.decode("ascii"))
+    except InvalidOperation:  # The exponent has too many digits. Only a zero is still in range.
+        digits = text.lower().partition(b"e")[0]
+        return None if digits.strip(b"+-.0") else (0, 1)
     if not number:
-        return Fraction(0)
+        return 0, 1
     # Outside of this range the format cannot hold the number, and computing it would take very long.
     if not -5100 < number.adjusted() < 5000:
         return None
-    return Fraction(*number.as_integer_ratio())
+    return number.as_integer_ratio()
 
 
-def _hexadecimal(text: bytes) -> Fraction | None:
+def _hexadecimal(text: bytes) -> _Ratio | None:
     match = _HEXADECIMAL.fullmatch(text)
     if match is None:
         return None
@@ -102,32 +120,34 @@ def _hexadecimal(text: bytes) -> Fraction | None:
         return None
     digits = int(whole + fraction, 16)
     if digits == 0:
-        return Fraction(0)
+        return 0, 1
     if len(power) > 6:
         return None
     exponent = int(power or b"0") - 4 * len(fraction)
     if abs(exponent) > 2 * _MOST_EXPONENT + 4 * len(text):
         return None
-    number = Fraction(digits) * Fraction(2) ** exponent
-    return -number if sign == b"-" else number
+    if sign == b"-":
+        digits = -digits
+    return (digits << exponent, 1) if exponent >= 0 else (digits, 1 << -exponent)
 
 
-def _rounded(exact: Fraction) -> LongDouble:
-    """The nearest number that the format can hold, infinity if `exact` is out of range."""
-    numerator, denominator = exact.numerator, exact.denominator
-    if not numerator:
-        return exact
-    magnitude = abs(numerator).bit_length() - denominator.bit_length()
-    if abs(exact) < Fraction(2) ** magnitude:
-        magnitude -= 1
-    unit = max(magnitude - _SIGNIFICAND_BITS + 1, _LEAST_EXPONENT)
+def _rounded(numerator: int, denominator: int) -> LongDouble:
+    """The nearest number to a quotient that the format can hold, infinity if it is out of range."""
+    # The value of the last bit of the significand is 2**unit. The lengths may give one bit too many.
+    unit = numerator.bit_length() - denominator.bit_length() - _SIGNIFICAND_BITS
+    if unit < _LEAST_EXPONENT:
+        unit = _LEAST_EXPONENT
     if unit >= 0:
-        number = Fraction(_nearest(numerator, denominator << unit) << unit)
+        denominator <<= unit
     else:
-        number = Fraction(_nearest(numerator << -unit, denominator), 1 << -unit)
-    if abs(number) >= 1 << _MOST_EXPONENT:
-        return float("inf") if number > 0 else float("-inf")
-    return number
+        numerator <<= -unit
+    if abs(numerator) >> _SIGNIFICAND_BITS >= denominator:
+        denominator <<= 1
+        unit += 1
+    significand = _nearest(numerator, denominator)
+    if significand.bit_length() + unit > _MOST_EXPONENT:
+        return inf if significand > 0 else -inf
+    return Fraction(significand << unit) if unit >= 0 else Fraction(significand, 1 << -unit)
 
 
 def _nearest(numerator: int, denominator: int) -> int:
@@ -137,10 +157,9 @@ def _nearest(numerator: int, denominator: int) -> int:
     return quotient
 
 
-def _decimal_digits(number: int) -> str:
-    pieces: list[str] = []
-    while number >= 10**_DIGITS_AT_ONCE:
-        number, rest = divmod(number, 10**_DIGITS_AT_ONCE)
-        pieces.append(str(rest).zfill(_DIGITS_AT_ONCE))
-    pieces.append(str(number))
-    return "".join(reversed(pieces))
+def _decimal_digits(number: int) -> bytes:
+    last_parts = b""
+    while number >= _PART:
+        number, rest = divmod(number, _PART)
+        last_parts = b"%0*d%b" % (_DIGITS_AT_ONCE, rest, last_parts)
+    return b"%d%b" % (number, last_parts)

@@ -123,15 +123,14 @@ def incrbyfloat(call: Call, argv: list[bytes]) -> Reply:
     The new value as a bulk string. Raises an error unless the old value and the increment are floats and
     their sum is finite.
     """
-    from pyredis_cluster.protocol.long_double import add as add_long_doubles
-    from pyredis_cluster.protocol.long_double import format_long_double, long_double
+    from pyredis_cluster.protocol.long_double import add, format_long_double, long_double
 
     key = argv[1]
     db = call.db
     value = db.write(key, String)
     old = long_double(bytes(value.data) if value is not None else b"0")
     increment = long_double(argv[2])
-    total = add_long_doubles(old, increment)
+    total = add(old, increment)
     if total is None:
         raise CommandError(_NOT_FINITE)
     data = PlainText(format_long_double(total))

@@ -1,5 +1,6 @@
 """The arithmetic of INCRBYFLOAT, compared with results of Redis on x86-64."""
 
+import random
 from fractions import Fraction
 
 import pytest
@@ -55,6 +56,7 @@ def test_a_sum_beyond_the_range_is_none() -> None:
     [
         *(b"", b" 1", b"1 ", b"nan", b"abc", b"1_0", b".", b"1e", b"0x", b"0xp1", b"--1"),
         *(b"1e5000", b"1e-5000", b"1e999999999999", b"1e-999999999999", b"0x1p99999999", b"1" * 5120),
+        *(b"1e99999999999999999999", b"0.10E-99999999999999999999"),
     ],
 )
 def test_refused(text: bytes) -> None:
@@ -65,6 +67,7 @@ def test_refused(text: bytes) -> None:
 
 def test_zero_with_any_exponent_is_zero() -> None:
     assert long_double(b"0e999999999") == 0
+    assert long_double(b"-0.0e99999999999999999999") == 0
     assert long_double(b"0x0p-9999999") == 0
 
 
@@ -86,3 +89,22 @@ def test_integers_of_64_bits_add_exactly(left: int, right: int) -> None:
 @given(st.floats(allow_nan=False, allow_infinity=False))
 def test_doubles_are_held_exactly(number: float) -> None:
     assert long_double(number.hex().encode()) == Fraction(number)
+
+
+def _nearest_long_double(exact: Fraction) -> Fraction:
+    """Round by the definition: to 64 bits, or to a multiple of the least number, with ties to even."""
+    unit = Fraction(2) ** max(exact.numerator.bit_length() - exact.denominator.bit_length() - 70, -16445)
+    while abs(exact) >= unit * 2**64:
+        unit *= 2
+    return round(exact / unit) * unit
+
+
+def test_random_numbers_and_their_sums_are_rounded_to_the_nearest() -> None:
+    chance = random.Random(1)
+    for _ in range(500):
+        exponent = chance.choice([0, 0, -10, -25, 20, -4945, 4880])
+        limits = [10 ** chance.randint(1, 30), chance.choice([10, 2**64, 2**66])]
+        texts = [f"{chance.randint(-limit, limit)}e{exponent + chance.randrange(3)}" for limit in limits]
+        left, right = (long_double(text.encode()) for text in texts)
+        assert [left, right] == [_nearest_long_double(Fraction(text)) for text in texts]
+        assert add(left, right) == _nearest_long_double(left + right)
