@@ -21,8 +21,9 @@ Sources: hyperloglog.c of Redis 7.2 for the format, and for how sparse runs are 
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections import Counter
-from functools import partial
+from functools import lru_cache, partial
 from itertools import repeat
 from math import inf, sqrt
 from operator import length_hint
@@ -55,12 +56,19 @@ _XZERO = re.compile(rb"[\x40-\x7f].?", re.DOTALL)
 
 Start the search at the first run, so that the second byte of a run is never mistaken for the start of one.
 """
+_TWO_VALUES = re.compile(rb"[\x80-\xff][\x80-\xff]")
+"""Matches wherever a VAL run follows another one. Only such runs can be joined."""
 _LENGTHS = bytes(0 if 0x40 <= run < 0x80 else run + 1 if run < 0x40 else (run & 3) + 1 for run in range(256))
 """Maps the first byte of a sparse run to the run's number of registers; to 0 for a two-byte run."""
 _LENGTH_OF = tuple(_LENGTHS)
-_LONG_BYTES = 1000
-"""In a HyperLogLog above this length most runs take one byte, so that it pays to skip many at a time."""
-_SKIPPED_BYTES = 64
+_FAR_BYTES = 100
+"""It pays to skip runs all at once if they take more bytes than this."""
+_MARGIN_BYTES = 24
+"""How far a skip stays behind the estimated offset of a register."""
+_MARK_BYTES = 12
+"""A search that passes more bytes than this leaves a mark for later searches."""
+_JOINED_BYTES = 2 * _MOST_JOINS
+"""The runs that `_join_runs` can change lie within this many bytes from where it begins."""
 
 _LOW_BITS = [bytes(byte & mask for byte in range(256)) for mask in (63, 15, 3)]
 _HIGH_BITS = [bytes(byte >> shift for byte in range(256)) for shift in (6, 4, 2)]
@@ -99,17 +107,17 @@ def add(data: bytearray, elements: list[bytes], most_sparse_bytes: int) -> int:
     value above 32. Raises CORRUPTED; elements before the error stay added.
     """
     changes = 0
-    for hashed in map(murmur.hash_of, elements):
+    sparse = _SparseEditor(data, most_sparse_bytes) if data[_ENCODING] else None
+    for hashed in murmur.hashes_of(elements):
         # The lowest 14 bits choose the register. Its value is the position of the first set bit after them.
-        register, rest = hashed & 16383, hashed >> 14 | 1 << 50
+        low_bits = hashed & 0x3FFFFFFF  # They nearly always suffice, and small integers are faster.
+        register = low_bits & 16383
+        rest = low_bits >> 14 or hashed >> 14 | 1 << 50
         value = (rest & -rest).bit_length()
-        if data[_ENCODING]:
-            if value <= _MOST_SPARSE_VALUE:
-                place = _find_run(data, register)
-                changes += _raise_run(data, place, register, value, most_sparse_bytes)
-                continue
-            make_dense(data)
-        changes += _raise_dense(data, register, value)
+        if sparse is not None and data[_ENCODING]:
+            changes += sparse.raise_register(register, value)
+        else:
+            changes += _raise_dense(data, register, value)
     return changes
 
 
@@ -136,6 +144,57 @@ Place = tuple[int, int, int]
 """A run of a sparse HyperLogLog: its offset, its first register, the offset of the run before it or 0."""
 
 
+class _SparseEditor:
+    """Changes many registers of a sparse HyperLogLog, which nothing else may change meanwhile.
+
+    The run of a register is found by adding up the lengths of the runs before it. The editor marks some of
+    the runs that it finds, so that a later search begins at the nearest mark.
+    """
+
+    __slots__ = ("_data", "_firsts", "_gaps", "_most_bytes")
+
+    def __init__(self, data: bytearray, most_bytes: int) -> None:
+        self._data = data
+        self._most_bytes = most_bytes
+        self._firsts = [0, REGISTERS]
+        """The first register of each marked run, in order. The last mark is beyond all runs."""
+        self._gaps = [_HEADER_BYTES, len(data) + _JOINED_BYTES]
+        """The bytes from the previous mark to each mark. Unlike offsets, only one changes with a run."""
+
+    def raise_register(self, register: int, value: int) -> bool:
+        """Set a register to `value` if that is higher. Returns whether it changed. Raises CORRUPTED.
+
+        The HyperLogLog may become dense, and the editor must not be used after that.
+        """
+        data, firsts, gaps = self._data, self._firsts, self._gaps
+        if value > _MOST_SPARSE_VALUE:
+            make_dense(data)
+            return _raise_dense(data, register, value)
+        following = bisect_right(firsts, register)
+        start = sum(gaps[:following])
+        at, first, previous = place = _find_run(data, register, start, firsts[following - 1])
+        if at == start and following > 1:
+            # The run may be joined with the previous one, which this search has not seen.
+            self._remove_mark(following - 1)
+            return self.raise_register(register, value)
+        while start + gaps[following] < at + _JOINED_BYTES:
+            self._remove_mark(following)
+        if previous - start > _MARK_BYTES:
+            gaps[following] -= previous - start
+            gaps.insert(following, previous - start)
+            firsts.insert(following, first - _run_length(data, previous))
+            following += 1
+        size = len(data)
+        has_changed = _raise_run(data, place, register, value, self._most_bytes)
+        gaps[following] += len(data) - size
+        return has_changed
+
+    def _remove_mark(self, index: int) -> None:
+        gap = self._gaps.pop(index)
+        self._gaps[index] += gap
+        del self._firsts[index]
+
+
 def _raise_run(data: bytearray, place: Place, register: int, value: int, most_bytes: int) -> bool:
     """Set a register in the sparse run at `place` to `value` if that is higher. Returns whether it changed.
 
@@ -148,30 +207,36 @@ def _raise_run(data: bytearray, place: Place, register: int, value: int, most_by
     if run & 0x80 and (run >> 2 & 31) + 1 >= value:
         return False
     changed = 0x80 | (value - 1) << 2
-    if _LENGTHS[run] == 1:
+    length, width = _LENGTHS[run], 1
+    if length == 1:
         data[at] = changed
     else:
-        end = first + _run_length(data, at)
-        pieces = _same_run(run, register - first) + bytes((changed,)) + _same_run(run, end - register - 1)
-        width = 1 if _LENGTHS[run] else 2
+        if not length:
+            length, width = _xzero_length(data, at), 2
+        before = register - first
+        pieces = b"%b%c%b" % (_same_run(run, before), changed, _same_run(run, length - before - 1))
         if len(pieces) > width and len(data) + len(pieces) - width > most_bytes:
             make_dense(data)
             return _raise_dense(data, register, value)
         data[at : at + width] = pieces
-    _join_runs(data, previous or _HEADER_BYTES)
+    at = previous or _HEADER_BYTES
+    if _TWO_VALUES.search(data, at, at + _JOINED_BYTES):
+        _join_runs(data, at)
     data[_CACHE_FLAGS] |= _OUT_OF_DATE
     return True
 
 
-def _find_run(data: bytearray, register: int, at: int = _HEADER_BYTES, first: int = 0) -> Place:
+def _find_run(data: bytearray, register: int, at: int, first: int) -> Place:
     """Find the run that contains the register with the number `register`.
 
     The search begins with the run at offset `at`, whose first register has the number `first`. Raises
     CORRUPTED if no run contains the register.
     """
     previous = 0
-    if len(data) > _LONG_BYTES:
-        at, first, previous = _skip_runs(data, register, at, first)
+    # Hashes are spread evenly, so all parts of a HyperLogLog take about as many bytes per register.
+    distance = (register - first) * len(data) // REGISTERS
+    if distance > _FAR_BYTES:
+        at, first = _skip_runs(data, register, at, first, distance - _MARGIN_BYTES)
     start = at
     lengths = _LENGTH_OF
     before = 0
@@ -193,28 +258,29 @@ def _find_run(data: bytearray, register: int, at: int = _HEADER_BYTES, first: in
     return at, first - length, previous
 
 
-def _skip_runs(data: bytearray, register: int, at: int, first: int) -> Place:
-    """Skip many one-byte runs at a time, to find `register` faster. Returns its run, or one before that."""
-    previous = 0
-    while len(data) - at > _SKIPPED_BYTES:
-        lengths = data[at : at + _SKIPPED_BYTES].translate(_LENGTHS)
-        if 0 in lengths:
-            del lengths[lengths.index(0) :]
-        end = first + sum(lengths)
-        if end > register:
-            break
-        if lengths:
-            first = end
-            at += len(lengths)
-            previous = at - 1
-        if len(lengths) < _SKIPPED_BYTES:
-            end = first + _run_length(data, at)
-            if end > register:
-                break
-            first = end
-            previous = at
-            at += 2
-    return at, first, previous
+def _skip_runs(data: bytearray, register: int, at: int, first: int, most_bytes: int) -> tuple[int, int]:
+    """Skip runs of up to `most_bytes` at once, but stay before the run that contains `register`.
+
+    `at` and `first` are the offset and the first register of a run. Returns the same for the run reached.
+    """
+    end = min(at + most_bytes, len(data) - 1)
+    while end > at:
+        if 0x40 <= data[end - 1] < 0x80:  # This may be the first byte of a run of two.
+            end -= 1
+            continue
+        reached = first + _count_covered(data[at:end])
+        if reached + _run_length(data, end) <= register:
+            return end, reached
+        end -= max(_MARGIN_BYTES, (end - at) // 8)
+    return at, first
+
+
+def _count_covered(runs: bytearray) -> int:
+    """The number of registers in these complete runs."""
+    long_runs = b"".join(_XZERO.findall(runs))
+    in_long_runs = (sum(long_runs[::2]) << 8) + sum(long_runs[1::2]) - 0x3FFF * (len(long_runs) // 2)
+    # `_LENGTHS` mistakes the second bytes of long runs for runs.
+    return sum(runs.translate(_LENGTHS)) - sum(long_runs.translate(_LENGTHS)) + in_long_runs
 
 
 def _run_length(data: bytes | bytearray, at: int) -> int:
@@ -226,6 +292,7 @@ def _xzero_length(data: bytes | bytearray, at: int) -> int:
     return ((data[at] & 63) << 8 | (data[at + 1] if at + 1 < len(data) else 0)) + 1
 
 
+@lru_cache(maxsize=4096)
 def _same_run(run: int, length: int) -> bytes:
     """Encode a run of `length` registers with the same value as in `run`. Returns b"" if `length` is 0."""
     if not length:
@@ -367,22 +434,9 @@ def _merge_runs(data: bytearray, values: bytes, most_bytes: int) -> None:
     """Raise the registers of a sparse HyperLogLog to `values`. Stop early if it becomes dense."""
     number = partial(int.from_bytes, byteorder="little")
     changed = (number(values) ^ number(_sparse_registers(data))).to_bytes(REGISTERS, "little")
-    at, first = _HEADER_BYTES, 0
+    sparse = _SparseEditor(data, most_bytes)
     for match in re.finditer(rb"[^\0]", changed):
-        register = match.start()
-        if values[register] > _MOST_SPARSE_VALUE:
-            make_dense(data)
-            return
-        place = _find_run(data, register, at, first)
-        if place[0] == at:
-            # Updating a run of registers may merge it with the previous run. The search began at this run and
-            # did not see the previous one, so search again from the start.
-            place = _find_run(data, register)
-        # Begin the next search at the run before this one, since nothing before that run will change.
-        at, first = _HEADER_BYTES, 0
-        if previous := place[2]:
-            at, first = previous, place[1] - _run_length(data, previous)
-        _raise_run(data, place, register, values[register], most_bytes)
+        sparse.raise_register(match.start(), values[match.start()])
         if not is_sparse(data):
             return
 

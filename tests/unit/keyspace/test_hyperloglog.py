@@ -73,6 +73,21 @@ def test_runs_that_do_not_add_up_are_refused(runs: bytes) -> None:
 def test_the_self_test_passes_and_finds_faults(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pyredis_cluster.keyspace.hyperloglog_check._MOST_ELEMENTS", 1000)
     check_hyperloglogs(random.Random(1), SPARSE_BYTES)
-    monkeypatch.setattr(murmur, "hash_of", lambda element: 4 << 14 | element[0])
+    monkeypatch.setattr(murmur, "hashes_of", lambda elements: [4 << 14 | each[0] for each in elements])
     with pytest.raises(CommandError, match="TESTFAILED Too big error"):
         check_hyperloglogs(random.Random(1), SPARSE_BYTES)
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_marks_and_skips_do_not_change_the_bytes(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Hashes crowd into few registers with low values, so that many runs are split and joined."""
+    chance = random.Random(seed)
+    registers = range(chance.randrange(8000), hll.REGISTERS)[: chance.choice([200, 1000, 16000])]
+    hashes = [chance.choice(registers) | 1 << 14 + chance.choice([0, 0, 0, 1, 20]) for _ in range(600)]
+    monkeypatch.setattr(murmur, "hashes_of", iter)
+    together, one_by_one = hll.new(), hll.new()
+    changes = hll.add(together, hashes[:300], SPARSE_BYTES) + hll.add(together, hashes[300:], SPARSE_BYTES)
+    monkeypatch.setattr(hll, "_FAR_BYTES", 1 << 20)
+    assert sum(hll.add(one_by_one, [each], SPARSE_BYTES) for each in hashes) == changes
+    assert hll.is_sparse(together)
+    assert together == one_by_one
