@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import pkgutil
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import cache
 from importlib import import_module
 from typing import Any, NoReturn
 
 from pyredis_cluster.c_locale import find_locale_switch
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.scripting.api import LuaApi
-from pyredis_cluster.scripting.libraries import CHUNK_NAME, install
+from pyredis_cluster.scripting.libraries import install
+from pyredis_cluster.scripting.lua_files import run_file
 
 NOT_INSTALLED = (
     "ERR Lua scripts need the Python package lupa: run 'pip install lupa', "
@@ -48,12 +47,6 @@ class Limits:
 
 def _deny(*_: object) -> NoReturn:
     raise AttributeError("scripts cannot look into objects of Python")
-
-
-@cache
-def _source(name: str) -> bytes:
-    # `importlib.resources` finds nothing in a package that pytest 6 has imported.
-    return pkgutil.get_data(__package__, name) or b""
 
 
 class Interpreter:
@@ -107,19 +100,22 @@ class Interpreter:
     def _set_up(self, extension: str, constants: Mapping[str, Any], limits: Limits) -> tuple[Any, Any]:
         """Run our Lua files. Returns the results of `sandbox.lua` and of `extension`."""
         runtime = self._runtime
+        runtime.execute(b"collectgarbage('stop')")  # The set-up makes little garbage.
         needs_portable = not runtime.execute(HAS_C_LIBRARY_OF_LINUX)
-        parts = runtime.execute(
-            _source("sandbox.lua"),
+        parts = run_file(
+            runtime,
+            "sandbox.lua",
             install(runtime, self._table(self.api.features())),
             self._table(self.api.functions()),
             self._table(constants),
             limits.hook_interval,
-            name=CHUNK_NAME,
         )
-        runtime.execute(_source("guards.lua"), parts[b"inside"], name=CHUNK_NAME)
+        run_file(runtime, "guards.lua", parts[b"inside"])
         if needs_portable:
-            runtime.execute(_source("portable.lua"), parts[b"inside"], name=CHUNK_NAME)
-        return parts, runtime.execute(_source(extension), parts[b"inside"], name=CHUNK_NAME)
+            run_file(runtime, "portable.lua", parts[b"inside"])
+        extended = run_file(runtime, extension, parts[b"inside"])
+        parts[b"collect"](b"restart")
+        return parts, extended
 
     def compile(self, source: bytes) -> Any:
         """Compile a script to a Lua function.

@@ -517,7 +517,11 @@ end
 
 -- Short lengths and small integers as text. Lua would convert them with sprintf, which is slow.
 local DIGITS = {}
-for number = 0, 255 do DIGITS[number] = tostring(number) end
+for number = 0, 9 do DIGITS[number] = tostring(number) end
+for number = 10, 255 do
+  local last = number % 10
+  DIGITS[number] = DIGITS[(number - last) / 10] .. DIGITS[last]
+end
 
 local function whole(number)
   if number ~= number or number >= 9223372036854775808 or number < -9223372036854775808 then

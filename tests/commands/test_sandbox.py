@@ -359,3 +359,15 @@ def test_older_servers_refuse_nested_brackets(version: str) -> None:
 def test_only_older_servers_have_the_deprecated_api_by_default(version: str, has_it: bool) -> None:
     harness = Harness(**dict([directive_for(version)]))
     assert (run(harness, "return type(getfenv)") == b"function") == has_it
+
+
+def test_a_flush_leaves_nothing_of_earlier_scripts(harness: Harness) -> None:
+    run(harness, "cjson.encode_max_depth(5)")
+    assert run(harness, "return cjson.encode_max_depth()") == 5
+    harness.run("SCRIPT FLUSH")
+    assert run(harness, "return cjson.encode_max_depth()") == 1000
+
+
+def test_a_new_interpreter_collects_garbage(harness: Harness) -> None:
+    script = "for i = 1, 2000 do local text = string.rep('x', 5000) .. i end return gcinfo() < 2000"
+    assert run(harness, script) == 1

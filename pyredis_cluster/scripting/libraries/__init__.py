@@ -6,18 +6,15 @@ script, and the limits on memory and time hold for them as for the script itself
 
 from __future__ import annotations
 
-import pkgutil
-from functools import cache
 from typing import TYPE_CHECKING, Any
+
+from pyredis_cluster.scripting.lua_files import run_file
 
 if TYPE_CHECKING:
     from lupa.lua51 import LuaRuntime
 
 NAMES = ("cjson", "cmsgpack", "struct", "bit")
 """The globals that `install` defines."""
-
-CHUNK_NAME = b"=[C]"
-"""Chunk name of all library code: in messages its functions look like the C functions of Redis."""
 
 
 def install(runtime: LuaRuntime, features: Any = None) -> Any:
@@ -28,16 +25,9 @@ def install(runtime: LuaRuntime, features: Any = None) -> Any:
     afterwards. Errors name the line of the script that called the library if the script was changed by
     `tail_calls.keep_callers`. `features` is a Lua table of `LuaApi.features`.
     """
-    support = runtime.execute(_source("support"), name=CHUNK_NAME)
+    support = run_file(runtime, "libraries/support.lua")
     support[b"features"] = features or runtime.table()
     names = runtime.globals()
     for name in NAMES:
-        names[name.encode()] = runtime.execute(_source(name), support, name=CHUNK_NAME)
+        names[name.encode()] = run_file(runtime, f"libraries/{name}.lua", support)
     return support
-
-
-@cache
-def _source(name: str) -> bytes:
-    """The Lua source of a library, which is installed beside this module."""
-    # `importlib.resources` finds nothing in a package that pytest 6 has imported.
-    return pkgutil.get_data(__package__, f"{name}.lua") or b""
