@@ -32,6 +32,7 @@ Source: https://github.com/redis/redis-specifications/blob/master/protocol/RESP3
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
 from itertools import chain
 from operator import itemgetter
 from typing import Any, Final, TypeAlias
@@ -177,6 +178,8 @@ _BULK_HEADER_LINE: Final = tuple(b"$%d" % length for length in range(PREPARED))
 _FEW = 8
 """For arrays longer than this, try to encode all elements with one join instead of one by one."""
 
+_MOST_NAME_LENGTH = 64
+
 _Append = Callable[[bytes], None]
 
 
@@ -266,7 +269,29 @@ def _dict(append: _Append, reply: dict[Any, Any], resp: int) -> None:
         append(b"%%%d\r\n" % len(reply))
     else:
         append(b"*%d\r\n" % (2 * len(reply)))
-    _elements(append, list(chain.from_iterable(reply.items())), resp)
+    if type(next(iter(reply), None)) is str:
+        append(_named_fields(reply, resp))
+    else:
+        _elements(append, list(chain.from_iterable(reply.items())), resp)
+
+
+def _named_fields(reply: dict[Any, Any], resp: int) -> bytes:
+    """Encode the items of a map whose keys are mostly names from our code, which recur in each reply."""
+    parts: list[bytes] = []
+    append = parts.append
+    for name, value in reply.items():
+        if type(name) is str and len(name) <= _MOST_NAME_LENGTH:
+            append(_name_wire(name))
+        else:
+            encode_into(append, name, resp)
+        encoder = _ENCODERS.get(type(value)) or _encoder_of_subclass(value)
+        encoder(append, value, resp)
+    return b"".join(parts)
+
+
+@lru_cache(maxsize=1024)
+def _name_wire(name: str) -> bytes:
+    return encode(name)
 
 
 def _elements(append: _Append, reply: list[Any], resp: int) -> None:

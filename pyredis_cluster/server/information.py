@@ -44,7 +44,7 @@ def information(server: Server) -> dict[str, str]:
         "multiplexing_api": server.network.api,
         **listeners(config),
         **cpu_seconds(),
-        **memory(),
+        **_system_memory(),
     }
     if server.migrations is not None:
         facts["migrate_cached_sockets"] = str(server.migrations.kept_count)
@@ -54,8 +54,21 @@ def information(server: Server) -> dict[str, str]:
     facts |= server.persistence.information()
     if server.tls.watch is not None:
         facts |= server.tls.watch.facts
-    if server.cluster is not None:
-        facts |= server.cluster.information()
+    facts |= memory_information(server)
+    return facts
+
+
+def memory_information(server: Server) -> dict[str, str]:
+    """The INFO fields about the memory of the process and about the cluster bus, by name."""
+    facts = server.cluster.information() if server.cluster is not None else {}
+    try:
+        statm = os.open("/proc/self/statm", os.O_RDONLY)
+        try:
+            facts["used_memory_rss"] = str(int(os.read(statm, 256).split()[1]) * os.sysconf("SC_PAGE_SIZE"))
+        finally:
+            os.close(statm)
+    except (OSError, ValueError, AttributeError, IndexError):
+        pass  # The platform does not report it.
     return facts
 
 
@@ -114,14 +127,9 @@ def cpu_seconds() -> dict[str, str]:
     return facts
 
 
-def memory() -> dict[str, str]:
-    """Memory of the process and the machine, as far as the platform reports them."""
-    facts: dict[str, str] = {}
+def _system_memory() -> dict[str, str]:
+    """The memory of the machine, if the platform reports it."""
     try:
-        page_bytes = os.sysconf("SC_PAGE_SIZE")
-        facts["total_system_memory"] = str(page_bytes * os.sysconf("SC_PHYS_PAGES"))
-        with open("/proc/self/statm", "rb", buffering=0) as statm:
-            facts["used_memory_rss"] = str(int(statm.read(256).split()[1]) * page_bytes)
-    except (OSError, ValueError, AttributeError, IndexError):
-        pass
-    return facts
+        return {"total_system_memory": str(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"))}
+    except (OSError, ValueError, AttributeError):
+        return {}

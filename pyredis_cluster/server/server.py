@@ -27,7 +27,7 @@ from pyredis_cluster.server.config_file import ConfigFile
 from pyredis_cluster.server.cron import Cron, DueWork
 from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.server.freeze import Freezer, LoopTimer
-from pyredis_cluster.server.information import information
+from pyredis_cluster.server.information import information, memory_information
 from pyredis_cluster.server.log import Log, write_nowhere
 from pyredis_cluster.server.logo import logo
 from pyredis_cluster.server.loop_load import LoopLoad
@@ -669,6 +669,10 @@ class Server:
         """The INFO fields about process and platform, by name."""
         self.loop_load.update(self.state.now_ms)
         return information(self)
+
+    def memory_information(self) -> dict[str, str]:
+        """The part of `information` that a memory report needs."""
+        return memory_information(self)
 
     def handler_failed(self, session: Client, error: Exception) -> None:
         """Handle an unexpected exception of a request: log it, and close only this client."""

@@ -56,7 +56,7 @@ def test_doctor_names_what_is_unusual(harness: Harness, monkeypatch: pytest.Monk
     assert b"empty or is using very little memory" in harness.run("MEMORY DOCTOR")
     harness.run("SET", "k", b"x" * 20_000_000)
     assert b"can't find any memory issue" in harness.run("MEMORY DOCTOR")
-    monkeypatch.setattr(harness.host, "information", lambda: {"used_memory_rss": "90000000"})
+    monkeypatch.setattr(harness.host, "memory_information", lambda: {"used_memory_rss": "90000000"})
     assert b" * High total RSS" in harness.run("MEMORY DOCTOR")
     harness.run("SET", "k", b"x" * 8_000_000)
     assert b" * Peak memory" in harness.run("MEMORY DOCTOR")

@@ -199,6 +199,8 @@ class FakeHost:
         """Return an empty dictionary, so INFO has no data about the process."""
         return {}
 
+    memory_information = information
+
 
 class Client(Connection):
     """A client without a socket: it passes requests to the server directly, and parses the replies."""

@@ -80,7 +80,7 @@ def memory_stats(call: Call, argv: list[bytes]) -> Reply:
 
     A map of numbers, in bytes unless the name says otherwise, with a map for each database that has keys.
     """
-    report = look(call.server, call.server.host.information())
+    report = look(call.server, call.server.host.memory_information())
     return {
         "peak.allocated": report.peak,
         "total.allocated": report.used,
@@ -136,7 +136,7 @@ def memory_doctor(call: Call, argv: list[bytes]) -> Reply:
 
     A report about problems with memory, as a verbatim string for people to read.
     """
-    report = look(call.server, call.server.host.information())
+    report = look(call.server, call.server.host.memory_information())
     if report.used < _SMALL_BYTES:
         return Verbatim(_EMPTY)
     found = []

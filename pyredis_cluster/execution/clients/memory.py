@@ -117,11 +117,10 @@ def _query_bytes(session: Session, argv: list[bytes]) -> int:
     if not session.is_running:
         return waiting
     # Count the running request, too, since Redis keeps it in the query buffer.
-    return (
-        waiting
-        + len(b"*%d\r\n" % len(argv))
-        + sum(len(b"$%d\r\n\r\n" % len(word)) + len(word) for word in argv)
-    )
+    waiting += len(b"*%d\r\n" % len(argv))
+    for length in map(len, argv):
+        waiting += len(b"$%d\r\n\r\n" % length) + length
+    return waiting
 
 
 def _query_buffer_bytes(session: Session, query_bytes: int) -> int:

@@ -125,3 +125,6 @@ class Host(Protocol):
 
     def information(self) -> dict[str, str]:
         """Process data for INFO, by field name: pid, executable, listeners, CPU seconds, memory."""
+
+    def memory_information(self) -> dict[str, str]:
+        """The part of `information` that a memory report needs. It takes much less time."""

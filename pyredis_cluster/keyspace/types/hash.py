@@ -172,7 +172,7 @@ class Hash(Container[bytes]):
         """
         fields = self.fields
         if not self.is_table:
-            return OBJECT_BYTES + listpack_bytes(part for pair in fields.items() for part in pair)
+            return OBJECT_BYTES + listpack_bytes(chain(fields, fields.values()))
         sampled = list(islice(fields.items(), samples or None))
         strings = sum(string_bytes(field) + string_bytes(value) for field, value in sampled)
         return OBJECT_BYTES + table_bytes(len(fields)) + strings * len(fields) // max(len(sampled), 1)

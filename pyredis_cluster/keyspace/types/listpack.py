@@ -41,7 +41,12 @@ def entry_bytes(element: bytes) -> int:
 
 def entries_bytes(elements: Iterable[bytes]) -> int:
     """Size of all `elements` in a listpack, in bytes. O(n)."""
-    return sum(map(entry_bytes, elements))
+    total = 0
+    for element in elements:
+        # Most elements are short and begin with a byte above the digits, so they cannot be integers.
+        length = len(element)
+        total += length + 2 if length < 64 and element >= b":" else entry_bytes(element)
+    return total
 
 
 def integer_bytes(number: int) -> int:

@@ -11,7 +11,7 @@ from pyredis_cluster.keyspace.hash_order import HashOrder
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.table_index import TableIndex
 from pyredis_cluster.keyspace.types.lex_range import LexRange
-from pyredis_cluster.keyspace.types.listpack import EMPTY_LISTPACK_BYTES, entry_bytes
+from pyredis_cluster.keyspace.types.listpack import EMPTY_LISTPACK_BYTES, entry_bytes, integer_bytes
 from pyredis_cluster.keyspace.types.order import PLAIN_MAX, Order, PlainOrder, has_outgrown, ordered
 from pyredis_cluster.keyspace.types.sizes import (
     OBJECT_BYTES,
@@ -20,6 +20,7 @@ from pyredis_cluster.keyspace.types.sizes import (
     table_bytes,
 )
 from pyredis_cluster.keyspace.types.value import Container
+from pyredis_cluster.protocol.numbers import INT64_MAX, INT64_MIN
 
 Entry = tuple[float, bytes]
 """Score and member. Tuples are compared in Redis's order: by score, then by the bytes of the member."""
@@ -306,4 +307,7 @@ def _node_bytes(entry: Entry) -> int:
 
 def _score_bytes(score: float) -> int:
     """Listpack size of a score. Approximate for fractions, whose exact text would take long to compute."""
-    return entry_bytes(b"%d" % score) if score.is_integer() else len(repr(score)) + 2
+    if not score.is_integer():
+        return len(repr(score)) + 2
+    number = int(score)
+    return integer_bytes(number) if INT64_MIN <= number <= INT64_MAX else entry_bytes(b"%d" % number)

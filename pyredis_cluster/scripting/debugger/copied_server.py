@@ -31,6 +31,7 @@ class _NoHost:
         self.log = host.log
         self.is_running_inline = False
         self.information = host.information
+        self.memory_information = host.memory_information
         self.secret_bits = host.secret_bits
         self.handler_failed = host.handler_failed
 

@@ -555,8 +555,11 @@ class ClientConnection(PacedProtocol):
         """The number of received bytes that belong to incomplete requests, or to requests that were not run
         yet.
         """
-        pending = self.session.pending if self.session is not None else ()
-        return self._parser.buffered_bytes + sum(sum(map(len, request)) for request in pending)
+        size = self._parser.buffered_bytes
+        if self.session is not None:
+            for request in self.session.pending:
+                size += sum(map(len, request))
+        return size
 
     def longest_argument(self) -> int:
         return self._parser.longest_argument

@@ -66,6 +66,13 @@ def test_wire_form(reply: Any, resp2: bytes, resp3: bytes | None) -> None:
     assert encode(reply, 3) == (resp2 if resp3 is None else resp3)
 
 
+@pytest.mark.parametrize("resp", [2, 3])
+def test_the_items_of_a_map_with_names_are_encoded_like_other_elements(resp: int) -> None:
+    fields = {"size": 5000, "ratio": 1.5, "né" * 50: None, b"bytes": {"inner": [1]}, 7: "text"}
+    items = b"".join(encode(name, resp) + encode(value, resp) for name, value in fields.items())
+    assert encode(fields, resp) == (b"%5\r\n" if resp == 3 else b"*10\r\n") + items
+
+
 def test_subclasses_are_encoded_as_their_base() -> None:
     class Words(list[bytes]):
         pass

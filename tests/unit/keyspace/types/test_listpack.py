@@ -44,5 +44,10 @@ def test_an_entry_takes(element: bytes, size: int) -> None:
     assert entry_bytes(element) == size
 
 
+def test_many_entries_take_what_each_takes() -> None:
+    elements = [bytes([first]) + b"1" * more for first in range(256) for more in (0, 5, 62, 63)]
+    assert entries_bytes([b"", *elements]) == sum(map(entry_bytes, [b"", *elements]))
+
+
 def test_entries_add_up() -> None:
     assert entries_bytes([b"a", b"1", b""]) == 7
