@@ -83,12 +83,14 @@ def can_reload(section: Section) -> bool:
 
 def _comparison(section: Section, step: Step) -> str:
     words = [word.upper() for word in step.words[:2]]
-    if not words or step.comparison in ("!", "?"):
+    if not words:
         return step.comparison
     if words[0] in (b"INFO", b"SLOWLOG"):
         return "!"  # These also show the reloads.
     if words == [b"OBJECT", b"ENCODING"] and (section.group, section.name) in OTHER_ENCODINGS:
         return "!"
+    if step.comparison in ("!", "?"):
+        return step.comparison
     tolerance = int(step.comparison[1:]) if step.comparison.startswith("?") else 0
     if words[0] in _TOLERANCES:
         return f"?{max(tolerance, _TOLERANCES[words[0]])}"
