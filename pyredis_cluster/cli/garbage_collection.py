@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import sys
 import time
 import weakref
 from collections.abc import Callable, Sequence
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
 CAN_FREEZE = hasattr(gc, "freeze")
 """Whether the collector is that of CPython. PyPy has neither `gc.freeze` nor `gc.callbacks`."""
 
+_HAS_CYCLIC_TRANSPORTS = sys.version_info < (3, 12)
+"""Whether a closed transport of asyncio's selector loop refers to itself, and so outlives its connection."""
 _SLOW_COLLECTION_NS = 1_000_000
 """After a full collection that takes longer than this, all objects are exempted with `gc.freeze`."""
 _GENERATION_THRESHOLDS = (5, 3)
@@ -71,6 +74,8 @@ class ShortCollections:
         self._started_ns = 0
         self._exempt_connections: weakref.WeakSet[object] = weakref.WeakSet()
         """The exempted connections that are still in memory."""
+        self._exempt_transports = 0
+        """The number of exempted transports that only the garbage collector can free."""
         self._servers_in_memory = 0
         """The number of servers that may be in memory: the current ones, and those that they replaced."""
         self._young_collections_ns = 0
@@ -128,7 +133,7 @@ class ShortCollections:
         If that has kept too many disconnected clients in memory, schedule one collection of everything.
         """
         gc.freeze()
-        connected = 0
+        connected, known = 0, len(self._exempt_connections)
         for server in self._servers:
             connections = server.clients.connections
             connected += len(connections)
@@ -138,9 +143,12 @@ class ShortCollections:
                 lambda connection: connection not in self._exempt_connections, reversed(connections)
             )
             self._exempt_connections.update(newly_exempt)
-        disconnected = len(self._exempt_connections) - connected
+        if _HAS_CYCLIC_TRANSPORTS and isinstance(self._loop, asyncio.SelectorEventLoop):
+            self._exempt_transports += len(self._exempt_connections) - known
+        disconnected = max(len(self._exempt_connections), self._exempt_transports) - connected
         if disconnected >= _MAX_DISCONNECTED_CLIENTS:
             self._exempt_connections.clear()
+            self._exempt_transports = 0
             self._loop.call_soon(self._collect_all)
 
     def _collect_all(self) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import gc
 from collections.abc import Iterator
 from types import SimpleNamespace
@@ -67,6 +68,7 @@ def test_gc_freeze_is_called_only_after_a_slow_full_collection(
 def test_gc_is_unfrozen_and_run_when_many_disconnected_clients_stay_in_memory(
     collector: FakeCollector, loop: asyncio.AbstractEventLoop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(garbage_collection, "_HAS_CYCLIC_TRANSPORTS", False)
     in_memory = [FakeConnection() for _ in range(10_000)]
     sessions = dict.fromkeys([*in_memory, *(FakeConnection() for _ in range(10_000))])
     server = SimpleNamespace(clients=SimpleNamespace(connections=sessions))
@@ -81,6 +83,22 @@ def test_gc_is_unfrozen_and_run_when_many_disconnected_clients_stay_in_memory(
     _collect(collector, monkeypatch, generation=2, ms=9)
     loop.run_until_complete(asyncio.sleep(0))
     assert collector.calls == ["freeze", "unfreeze", "collect"]
+
+
+def test_transports_that_outlive_their_connections_count_as_disconnected_clients(
+    collector: FakeCollector, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(garbage_collection, "_HAS_CYCLIC_TRANSPORTS", True)
+    clients = SimpleNamespace(connections={})
+    calls = []
+    with contextlib.closing(asyncio.SelectorEventLoop()) as loop:
+        garbage_collection.ShortCollections(loop, [SimpleNamespace(clients=clients)]).begin()
+        for _ in range(4):
+            clients.connections = dict.fromkeys(FakeConnection() for _ in range(5000))
+            _collect(collector, monkeypatch, generation=2, ms=9)
+            loop.run_until_complete(asyncio.sleep(0))
+            calls.append(collector.calls.copy())
+    assert calls == [["freeze"], ["freeze"], ["freeze", "unfreeze", "collect"], ["freeze"]]
 
 
 def test_gc_callback_removes_itself_at_the_first_collection_after_the_event_loop_closes(
