@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from typing import TypeVar
 
 from pyredis_cluster.config.config import Config
 from pyredis_cluster.deployment.data.clearing import forget_history
+from pyredis_cluster.deployment.data.conversion import rewrite_files, wait_for_background_job
 from pyredis_cluster.deployment.data.undo_log import Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
-from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
+from pyredis_cluster.deployment.initial_data.filling import Batch, make_batches
+from pyredis_cluster.deployment.initial_data.keeper import DataKeeper, restore_definitions
+from pyredis_cluster.deployment.initial_data.keys import InitialKeys
 from pyredis_cluster.deployment.initial_data.reading import InitialDataReader
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver
 from pyredis_cluster.deployment.node_state import Shard
@@ -96,19 +100,22 @@ class DataDistributor:
             await node.call(_finish_loading, self.may_be_reset)
 
     async def _fill_shard(self, shard: Shard, catch_up: CatchUp) -> None:
-        """Write a shard's data to its primary in batches, and let the replicas catch up after each batch."""
-        part = self._parts[shard.primary.port]
-        nodes = shard.nodes if self.may_be_reset else [shard.primary]
-        for node in nodes:
-            await node.call(_create_keeper, part, self._is_first_load and self._keeps_expiry_times)
-        await shard.primary.call(_call_keeper, DataKeeper.restore_definitions)
-        while count := await shard.primary.call(_call_keeper, DataKeeper.fill):
-            await catch_up()  # A replica that falls far behind would be disconnected.
-            await asyncio.tasks.sleep(0)
-            self._report_progress(count)
+        """Give each node of a shard its keys. Meanwhile the primary answers LOADING, so they stay equal."""
+        primary = shard.primary
+        part = self._parts[primary.port]
+        keeps_times = self._is_first_load and self._keeps_expiry_times
+        now_ms = part.time_ms if keeps_times else await primary.call(_read_time_ms)
+        await primary.call(_begin_filling, replace(part, keys=InitialKeys()))
         await catch_up()
-        for node in nodes:
-            await node.call(_call_keeper, DataKeeper.finish_filling)
+        for batch in make_batches(part.keys, now_ms - part.time_ms):
+            for node in shard.nodes:
+                await node.call(_add_batch, batch)
+            await asyncio.tasks.sleep(0)
+            self._report_progress(len(batch))
+        for node in shard.nodes if self.may_be_reset else ():
+            await node.call(_create_keeper, part, now_ms)
+        for node in shard.nodes:
+            await node.call(_end_filling)
 
     def _report_progress(self, count: int) -> None:
         """Count `count` more written keys, and show the percentage. Only the first load reports progress."""
@@ -134,8 +141,8 @@ class DataDistributor:
 
 def use_current_data_as_initial(node: LocalNode) -> None:
     """Make the data that a single server has loaded from its own files the target of later resets."""
-    _create_keeper(node, InitialData.copy_from(node.server), keeps_expiry_times=True)
-    _get_keeper(node).finish_filling(node.server)
+    data = InitialData.copy_from(node.server)
+    _create_keeper(node, data, data.time_ms)
     _get_keeper(node).remove_traces(node.server)
 
 
@@ -150,11 +157,36 @@ def _list_own_slots(node: LocalNode) -> list[int]:
     return [slot for slot, owner in enumerate(state.slots) if owner is state.myself]
 
 
-def _create_keeper(node: LocalNode, part: InitialData, keeps_expiry_times: bool) -> None:
-    """Give a node a `DataKeeper`, which writes `part` (its shard's initial data) and restores it on reset."""
+def _read_time_ms(node: LocalNode) -> int:
     node.server.state.update_time()
-    now_ms = part.time_ms if keeps_expiry_times else node.server.state.keyspace.now_ms
+    return node.server.state.keyspace.now_ms
+
+
+def _begin_filling(primary: LocalNode, definitions: InitialData) -> None:
+    restore_definitions(primary.server, definitions)
+    primary.server.loading.hold()
+
+
+def _add_batch(node: LocalNode, batch: Batch) -> None:
+    batch.add_to(node.server)
+
+
+async def _end_filling(node: LocalNode) -> None:
+    """Let a node serve its keys, and replace its files. If it restarted from them, it would lack the keys."""
+    server = node.server
+    if server.loading.is_active:
+        server.loading.release()
+    elif server.state.maxmemory:
+        server.state.eviction.count_anew()
+    await wait_for_background_job(server)
+    node.delete_snapshot()
+    await rewrite_files(server)
+
+
+def _create_keeper(node: LocalNode, part: InitialData, now_ms: int) -> None:
+    """Let a node that has `part`, with TTLs that count from `now_ms`, return to it at each reset."""
     node.data_keeper = DataKeeper(part, now_ms, node.server.state.keyspace.limits)
+    node.data_keeper.track_changes(node.server)
 
 
 def _call_keeper(node: LocalNode, method: Callable[[DataKeeper, Server], _T]) -> _T:
@@ -185,10 +217,8 @@ def _add_changes(node: LocalNode, locations: set[Location]) -> None:
 
 
 def _finish_loading(node: LocalNode, may_be_reset: bool) -> None:
-    """Reset a node's statistics after loading, and drop its `DataKeeper` if no reset can follow."""
+    """Reset a node's statistics after loading, and remove the traces that a reset would remove."""
     forget_history(node.server.state)
     if may_be_reset:
         _get_keeper(node).remove_traces(node.server)
         node.server.persistence.changes_are_saved()
-    else:
-        node.data_keeper = None

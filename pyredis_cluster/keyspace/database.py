@@ -26,10 +26,12 @@ from pyredis_cluster.keyspace.split_table import (
     FrozenTable,
     KeyTable,
     SplitTable,
+    add_all,
     dicts_of,
     freeing_tables,
 )
 from pyredis_cluster.keyspace.table_index import TableIndex
+from pyredis_cluster.keyspace.types.stored import StoredValue
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.protocol.slots import SLOT_COUNT, key_slot
 
@@ -59,6 +61,7 @@ class Database:
     """The keys of one database and their values.
 
     Command handlers use the methods; only a few that run very often access `values` and `expires` directly.
+    Only those tables, `look` and `read_as_stored` give a `StoredValue`.
     Call `changed` once for each change of a key, after the change. A new method that changes the tables must
     be listed in `deployment.data.undo_log`.
     """
@@ -176,7 +179,7 @@ class Database:
         return value
 
     def look(self, key: bytes) -> Value | None:
-        """The value of `key`, of any type, without updating its access time (EXISTS, TTL, TYPE).
+        """The value of `key`, perhaps still stored, without updating its access time (EXISTS, TTL, TYPE).
 
         None if the key does not exist. Counts a hit or a miss.
         """
@@ -200,22 +203,40 @@ class Database:
     def read_any(self, key: bytes) -> Value | None:
         """The value of `key`, of any type, for a command that only reads it. Counts a hit or a miss."""
         value = self.look(key)
+        if value is None:
+            return None
+        self._touch(value)
+        return self.decode(key, value) if type(value) is StoredValue else value
+
+    def read_as_stored(self, key: bytes) -> Value | None:
+        """Like `read_any`, for a command that only encodes the value, which may therefore stay stored."""
+        value = self.look(key)
         if value is not None:
             self._touch(value)
         return value
+
+    def decode(self, key: bytes, stored: StoredValue) -> Value:
+        """Replace the stored value of `key` by the real one, and return that. The data stays the same."""
+        value = self.values[key] = stored.decoded()
+        return value
+
+    def get_decoded(self, key: bytes) -> Value | None:
+        """The value of `key`, even if it has expired. Changes no statistics and no access time."""
+        value = self.values.get(key)
+        return self.decode(key, value) if type(value) is StoredValue else value
 
     def peek(self, key: bytes) -> Value | None:
         """The value of `key`, or None if the key does not exist. Changes no statistics and no access time."""
         value = self.values.get(key)
         if value is None or (key in self.expires and self.expire_if_due(key)):
             return None
-        return value
+        return self.decode(key, value) if type(value) is StoredValue else value
 
     def peek_only(self, key: bytes) -> Value | None:
         """The value of `key`, or None if the key does not exist or has expired. Deletes no expired key."""
         keyspace = self.keyspace
         due_ms = self.expires.get(key, keyspace.now_ms)
-        return self.values.get(key) if due_ms >= keyspace.now_ms or keyspace.keeps_expired else None
+        return self.get_decoded(key) if due_ms >= keyspace.now_ms or keyspace.keeps_expired else None
 
     def expire_if_due(self, key: bytes) -> bool:
         """Whether `key`, which must have an expiry time, has expired. If so, the key is usually deleted.
@@ -283,6 +304,31 @@ class Database:
             self._scan_index.add(key)
         if self.keyspace.observer is not None:
             self.keyspace.observer(self, key, NOTIFY_NEW, b"new")
+
+    def add_loaded(self, values: dict[bytes, Value], expires: dict[bytes, int], expected_count: int) -> bool:
+        """Add many keys without events, on the way to about `expected_count`.
+
+        Returns False, and adds nothing, if one of them exists.
+        """
+        if max(expected_count, len(self.values) + len(values)) > SPLIT_AT:
+            self.split_values()
+        if not add_all(self.values, values):
+            return False
+        self._scan_index = None
+        if len(self.expires) + len(expires) >= SPLIT_AT:
+            self.expires = self._like_values(self.expires)
+        add_all(self.expires, expires)
+        deadlines, slot_keys = self.deadlines, self.slot_keys
+        for deadline in zip(expires.values(), expires, strict=True):
+            heappush(deadlines, deadline)
+        if slot_keys is not None:
+            for key, slot in zip(values, map(key_slot, values), strict=True):
+                keys = slot_keys[slot]
+                if keys is None:
+                    slot_keys[slot] = {key: None}
+                else:
+                    keys[key] = None
+        return True
 
     def add_replacing(self, key: bytes, value: Value) -> Value | None:
         """Add `key` as a new key, even if it exists (RENAME, COPY, RESTORE). Returns the old value, or None.
@@ -359,8 +405,8 @@ class Database:
     def set_expire(self, key: bytes, when_ms: int) -> None:
         """Set the expiry time of an existing key, a Unix time in milliseconds. Amortised O(log n).
 
-        Only this method may write `expires`, because each time must also be in `deadlines`, where the expiry
-        cycle and eviction look for keys.
+        Only this method and `add_loaded` may write `expires`, because each time must also be in `deadlines`,
+        where the expiry cycle and eviction look for keys.
         """
         expires = self.expires
         expires[key] = when_ms

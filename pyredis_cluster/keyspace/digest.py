@@ -57,6 +57,7 @@ def value_digest(database: Database, key: bytes) -> bytes:
 
 
 def _value(digest: int, value: Value, expires: bool) -> int:
+    value = value.decoded()
     digest = _chain(digest, _TYPE_NUMBERS.get(value.type_name, _MODULE_TYPE).to_bytes(4, "big"))
     if isinstance(value, String):
         digest = _chain(digest, bytes(value.data))

@@ -12,7 +12,7 @@ keys must follow from the seed, and not from Python's hashes.
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterable, Iterator, MutableMapping, ValuesView
-from itertools import chain
+from itertools import chain, takewhile
 from typing import Any, Final, Generic, TypeAlias, TypeVar, cast
 
 from pyredis_cluster.keyspace.chores import freeing
@@ -79,6 +79,21 @@ class SplitTable(MutableMapping[bytes, V]):
         self._count += 1
         part[key] = default
         return default
+
+    def add_all(self, new: dict[bytes, V]) -> bool:
+        """Add the items of `new`. Returns False, and adds nothing, if one of its keys exists."""
+        if self._frozen is not None or not self.first.keys().isdisjoint(new.keys()):
+            return _add_one_by_one(self, new)
+        parts = self.parts
+        for key, value in new.items():
+            part = parts[hash(key) % PARTS]
+            if key in part:
+                for added in takewhile(key.__ne__, new):
+                    del parts[hash(added) % PARTS][added]
+                return False
+            part[key] = value
+        self._count += len(new)
+        return True
 
     def pop(self, key: bytes, default: Any = _REQUIRED, /) -> Any:
         if self._frozen is not None:
@@ -202,6 +217,18 @@ class FrozenTable(Generic[V]):
     def freeing(self) -> Iterator[None]:
         """Free the memory after `thaw`, yielding after each step."""
         return chain(freeing(self._first), _dropping(self._kept), _dropping(self._shared))
+
+
+def add_all(table: KeyTable[V], new: dict[bytes, V]) -> bool:
+    """Add the items of `new` to a table. Returns False, and adds nothing, if one of its keys exists."""
+    return _add_one_by_one(table, new) if isinstance(table, dict) else table.add_all(new)
+
+
+def _add_one_by_one(table: KeyTable[V], new: dict[bytes, V]) -> bool:
+    if not table.keys().isdisjoint(new.keys()):
+        return False
+    table.update(new)
+    return True
 
 
 def dicts_of(table: KeyTable[V]) -> list[dict[bytes, V]]:

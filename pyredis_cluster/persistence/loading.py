@@ -8,15 +8,13 @@ Source: rdbLoadRioWithLoadingCtx and loadDataFromDisk of Redis 7.2.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, cast
 
 from pyredis_cluster.keyspace.frequency import initial_frequency
-from pyredis_cluster.keyspace.split_table import SPLIT_AT
 from pyredis_cluster.persistence.rdb.errors import UNEXPECTED_END, RdbError
 from pyredis_cluster.protocol.errors import CommandError
-from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
     from pyredis_cluster.keyspace.database import Database
@@ -24,8 +22,10 @@ if TYPE_CHECKING:
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
     from pyredis_cluster.keyspace.types.value import Value
+    from pyredis_cluster.persistence.rdb.reader import Entry
 
 _REPLICATION_ID_CHARACTERS: Final = 40
+_NEVER_MS: Final = 1 << 63
 _MEBIBYTE: Final = 1 << 20
 _FREQUENCY_MASK: Final = 0xFF
 
@@ -111,78 +111,60 @@ class KeyspaceSink:
                 0,
             )
         self._database: Database = databases[db]
-        # If the database already has keys, it may also have an index for SCAN. Then add the loaded keys by
-        # methods of `Database`, which update that index.
-        self._is_filled = bool(self._database.values)
-        if not self._is_filled:
+        self._expected_count = 0
+        if not self._database.values:
             self._database.renew()
-        self._values = self._database.values
-        self._split_at = self.keys_loaded + SPLIT_AT
-        self._slot_keys = self._database.slot_keys
 
     def resize(self, keys: int, expires: int) -> None:
-        """Split the table before its first key if most of the expected keys would go to its parts anyway.
+        """Expect this many keys. Adding them is faster if a large table is split before its first key."""
+        self._expected_count = keys
 
-        Adding a key is faster if the `first` dict of a `SplitTable` is empty.
-        """
-        if keys > 2 * SPLIT_AT:
-            self._split_at = self.keys_loaded
-
-    def entry(
-        self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None
-    ) -> None:
-        """Add a key, unless it has expired. Raises RdbError if it exists and `replaces` is not set."""
-        if expire_ms is not None and expire_ms < self._expired_before_ms:
-            self.keys_expired += 1
-            if self._on_expired is not None:
-                self._on_expired(self._database.index, key)
+    def add(self, entries: Sequence[Entry]) -> None:
+        """Add keys, except expired ones. Raises RdbError if one exists and `replaces` is not set."""
+        database, access = self._database, self._access
+        expires = {key: expire_ms for key, _, expire_ms, _, _ in entries if expire_ms is not None}
+        if min(expires.values(), default=_NEVER_MS) < self._expired_before_ms:
+            self.add([entry for entry in entries if not self._drop_if_expired(entry[0], entry[2])])
             return
-        if self._is_filled:
-            self._merge(key, value)
-        else:
-            if self.keys_loaded == self._split_at:
-                self._database.split_values()
-                self._values = self._database.values
-            if self._values.setdefault(key, value) is not value:
-                self._replace(key, value)
-            elif self._slot_keys is not None:
-                slot = key_slot(key)
-                keys = self._slot_keys[slot]
-                if keys is None:
-                    self._slot_keys[slot] = {key: None}
-                else:
-                    keys[key] = None
-        if value.has_field_times:
-            self._note_field_times(key, cast("TimedHash", value))
-        value.lru = self._access
-        if idle_s is not None or frequency is not None:
-            self._set_access(value, idle_s, frequency)
-        if expire_ms is not None:
-            self._database.set_expire(key, expire_ms)
+        values = {key: value for key, value, _, _, _ in entries}
+        if len(values) < len(entries) or not database.add_loaded(values, expires, self._expected_count):
+            self._add_over_others(entries)
+        for key, value, _, idle_s, frequency in entries:
+            value.lru = access
+            if idle_s is not None or frequency is not None:
+                self._set_access(value, idle_s, frequency)
+            if value.has_field_times and database.values[key] is value:
+                self._note_field_times(key, cast("TimedHash", value))
         if self._keyspace.listener is not None:
-            self._keyspace.listener.key_changed(self._database, key)
-        self.keys_loaded += 1
+            for key in values:
+                self._keyspace.listener.key_changed(database, key)
+        self.keys_loaded += len(entries)
+
+    def _drop_if_expired(self, key: bytes, expire_ms: int | None) -> bool:
+        if expire_ms is None or expire_ms >= self._expired_before_ms:
+            return False
+        self.keys_expired += 1
+        if self._on_expired is not None:
+            self._on_expired(self._database.index, key)
+        return True
+
+    def _add_over_others(self, entries: Sequence[Entry]) -> None:
+        database = self._database
+        for key, value, expire_ms, _, _ in entries:
+            if key in database.values and not self._replaces:
+                name = key.decode("utf-8", "surrogateescape")
+                line = f"RDB has duplicated key '{name}' in DB {database.index}"
+                raise RdbError("Duplicated key found in RDB file", 0, line=line)
+            database.discard(key)
+            database.add(key, value)
+            if expire_ms is not None:
+                database.set_expire(key, expire_ms)
 
     def _note_field_times(self, key: bytes, value: TimedHash) -> None:
         """Schedule the expiry of the fields of a loaded hash, in versions that support that."""
         self._database.had_field_times = True
         if self._database.expires_fields:
             cast("TimedDatabase", self._database).follow(key, value)
-
-    def _merge(self, key: bytes, value: Value) -> None:
-        if key in self._database.values:
-            self._replace(key, value)
-        else:
-            self._database.add(key, value)
-
-    def _replace(self, key: bytes, value: Value) -> None:
-        database = self._database
-        if not self._replaces:
-            name = key.decode("utf-8", "surrogateescape")
-            line = f"RDB has duplicated key '{name}' in DB {database.index}"
-            raise RdbError("Duplicated key found in RDB file", 0, line=line)
-        database.discard(key)
-        database.add(key, value)
 
     def _set_access(self, value: Value, idle_s: int | None, frequency: int | None) -> None:
         """Apply the idle time or use count from the file if it fits this server's eviction policy."""

@@ -14,11 +14,13 @@ from pyredis_cluster.keyspace.chores import MANY_KEYS, Chores
 from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.keyspace.split_table import FrozenTable, KeyTable, V, freeing_tables
+from pyredis_cluster.keyspace.types.stored import StoredValue
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 
 _LARGE: Final = 1000
 """Values with at least this number of elements are written in several pieces."""
+_IN_ONE_PIECE: Final = (String, StoredValue)
 
 
 class Format(Protocol):
@@ -190,7 +192,7 @@ class Snapshot:
                 continue
             # Mark the key as written. Removing it would break the loop, which iterates over the dict.
             unsaved[key] = None
-            if value.__class__ is not String and len(value) >= _LARGE:
+            if value.__class__ not in _IN_ONE_PIECE and len(value) >= _LARGE:
                 # Record the large value as being written before yielding. If a command is about to change it
                 # during the yield, `_preserve` can then encode the rest of it first.
                 self._large = _Large(value, self._form.entry_pieces(key, value, expires(key)))

@@ -11,8 +11,12 @@ from benchmarks.growth.population import data_lines, values_for
 from pyredis_cluster import Cluster, SentinelGroup, Server, virtual_time
 from pyredis_cluster.deployment.data.undo_log import KeyCopy
 from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.keys import PLAIN_STRING, InitialKeys, KeyColumns
 from pyredis_cluster.deployment.initial_data.renewal import RenewalSchedule
-from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, shift_consumer_times
+from pyredis_cluster.deployment.initial_data.stream_times import (
+    measure_streams_with_consumers,
+    shift_consumer_times,
+)
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from tests.deployment.test_isolation import SIZE, play
 from tests.support.inloop import peer
@@ -42,10 +46,14 @@ def list_data_nodes(servers):
     return [node for node in getattr(servers, "nodes", [servers]) if not node.server.config.is_sentinel]
 
 
-def without_times(copy, now_ms):
-    if has_consumers(copy, EncodingLimits()):
-        return shift_consumer_times(copy, -now_ms, EncodingLimits()).content
-    return copy.is_timed or copy.content
+def list_keys_without_times(data):
+    streams = measure_streams_with_consumers(data.keys, EncodingLimits())
+    return {
+        at: shift_consumer_times(copy, -data.time_ms, EncodingLimits()).content
+        if at in streams
+        else copy.is_timed or copy.content
+        for at, copy in data.keys.items()
+    }
 
 
 def copy_data(servers):
@@ -53,7 +61,7 @@ def copy_data(servers):
     copies = [InitialData.copy_from(node.server) for node in list_data_nodes(servers)]
     return [
         (
-            {at: without_times(copy, each.time_ms) for at, copy in each.keys.items()},
+            list_keys_without_times(each),
             each.functions,
             each.module_requests,
             each.scripts,
@@ -191,10 +199,9 @@ def test_a_reset_restores_the_initial_ttls_however_much_time_has_passed(tmp_path
 
 
 def test_many_long_ttls_of_the_initial_data_are_renewed_less_often_than_one_short_ttl():
-    keys = {(0, b"%d" % number): KeyCopy(b"", True, 3_600_000) for number in range(10_000)}
-    renewal = RenewalSchedule(
-        InitialData({**keys, (0, b"short"): KeyCopy(b"", True, 1000)}, 0, [], [], []), 0, {}
-    )
+    names = [b"%d" % number for number in range(10_001)]
+    columns = KeyColumns(names, [PLAIN_STRING] * len(names), names, [3_600_000] * 10_000 + [1000])
+    renewal = RenewalSchedule(InitialData(InitialKeys([(0, columns)]), 0, [], [], []), 0, {})
     assert [len(renewal.take_due(now_ms)) for now_ms in (10, 100, 10_002, 10_003)] == [0, 1, 10_001, 0]
 
 

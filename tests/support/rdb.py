@@ -15,7 +15,7 @@ from pyredis_cluster.keyspace.digest import value_digest
 from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.persistence.rdb.crc64 import crc64
-from pyredis_cluster.persistence.rdb.reader import RdbReader
+from pyredis_cluster.persistence.rdb.reader import Entry, RdbReader
 
 
 def length(number: int) -> bytes:
@@ -165,6 +165,10 @@ class Loaded:
 
     def resize(self, keys: int, expires: int) -> None:
         self.sizes.append((keys, expires))
+
+    def add(self, entries: Sequence[Entry]) -> None:
+        for each in entries:
+            self.entry(*each)
 
     def entry(
         self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None

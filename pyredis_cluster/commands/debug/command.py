@@ -202,7 +202,7 @@ def _digest_value(call: Call, argv: list[bytes]) -> Reply:
 
 def _object(call: Call, argv: list[bytes]) -> Reply:
     """OBJECT key: a status that describes the value. Raises an error if the key does not exist."""
-    value = call.db.values.get(argv[2])
+    value = call.db.get_decoded(argv[2])
     if value is None:
         raise CommandError(NO_SUCH_KEY)
     idle_s = max(call.keyspace.lru_clock - value.lru, 0)

@@ -140,7 +140,7 @@ def key_table_statistics(call: Call, argv: list[bytes]) -> Reply:
     Raises errors for the option FULL, a missing key, and a value whose encoding has no table.
     """
     _refuse_full(argv)
-    value = call.db.values.get(argv[2])
+    value = call.db.get_decoded(argv[2])
     if value is None:
         raise CommandError(NO_SUCH_KEY)
     if value.encoding() not in (b"hashtable", b"skiplist"):
@@ -165,7 +165,7 @@ def listpack(call: Call, argv: list[bytes]) -> Reply:
 
     Raises errors if the key does not exist, and if the encoding of its value is not `listpack`.
     """
-    value = call.db.values.get(argv[2])
+    value = call.db.get_decoded(argv[2])
     if value is None:
         raise CommandError(NO_SUCH_KEY)
     if value.encoding() not in (b"listpack", b"listpackex"):

@@ -31,7 +31,7 @@ def quicklist(call: Call, argv: list[bytes]) -> Reply:
 
     Raises errors if the key does not exist, and if the encoding of its value is not `quicklist`.
     """
-    value = call.db.values.get(argv[2])
+    value = call.db.get_decoded(argv[2])
     if value is None:
         raise CommandError(NO_SUCH_KEY)
     if not isinstance(value, List) or value.quicklist is None:
@@ -64,8 +64,8 @@ def packed_threshold(call: Call, argv: list[bytes]) -> Reply:
     limits.list_plain_bytes = size or DEFAULT_PLAIN_BYTES
     limits.set_list_fill(call.server.config.integer("list-max-listpack-size"))
     for database in call.keyspace.databases:
-        for value in database.values.values():
-            if isinstance(value, List):
+        for key in [key for key, value in database.values.items() if value.type_name == List.type_name]:
+            if isinstance(value := database.get_decoded(key), List):
                 value.change_plain_bytes(limits.list_plain_bytes)
     return OK
 
@@ -78,7 +78,7 @@ def string_lengths(call: Call, argv: list[bytes]) -> Reply:
     its value is not a string or has the encoding `int`.
     """
     key = argv[2]
-    value = call.db.values.get(key)
+    value = call.db.get_decoded(key)
     if value is None:
         raise CommandError(NO_SUCH_KEY)
     if not isinstance(value, String) or value.encoding() == b"int":

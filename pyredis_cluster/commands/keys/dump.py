@@ -63,7 +63,7 @@ def dump(call: Call, argv: list[bytes]) -> Reply:
 
     The value in the serialized form that RESTORE takes; nil if the key does not exist.
     """
-    value = call.db.read_any(argv[1])
+    value = call.db.read_as_stored(argv[1])
     if value is None:
         return None
     compress = call.server.config.flag("rdbcompression")

@@ -236,7 +236,7 @@ def _refcount(call: Call, argv: list[bytes]) -> Reply:
 def _encoding_of_valkey(room: tuple[int, int], call: Call, argv: list[bytes]) -> Reply:
     """OBJECT ENCODING: a string is `embstr` if its key, value and expiry time fit the size limit `room`."""
     key, name = argv[2], object_encoding(call, argv)
-    value = call.db.values.get(key)
+    value = call.db.get_decoded(key)
     if name in (None, b"int") or not isinstance(value, String) or isinstance(value.data, bytearray):
         return name
     size = len(key) + len(value) + _EXPIRY_BYTES * (key in call.db.expires)

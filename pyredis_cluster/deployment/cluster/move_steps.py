@@ -16,6 +16,7 @@ from pyredis_cluster.deployment.local_client import InternalClient
 from pyredis_cluster.deployment.node import LocalNode, get_cluster_driver
 from pyredis_cluster.deployment.steps import BRIEF_LIMIT_S, HOLD, WAITING_STEP, NodeBusyError
 from pyredis_cluster.keyspace.database import Database
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.request import Request, hiredis
 from pyredis_cluster.protocol.slots import key_slot
 from pyredis_cluster.server.errors import StateError
@@ -144,11 +145,16 @@ def import_keys(node: LocalNode, slots: Sequence[int], source_id: str, keys: dic
 
 def _has_same_value(node: LocalNode, location: Location, restore: Request) -> bool:
     """Whether the node has this key already, as after a move that another program has left unfinished."""
-    from pyredis_cluster.commands.keys.migrate import build_restores
+    from pyredis_cluster.persistence.rdb.dump import copy_payload, restore_payload
 
-    state = node.server.state
-    db, key = state.keyspace.databases[location[0]], location[1]
-    return key in db.values and any(own[3] == restore[3] for own in build_restores(state, db, [key]))
+    db = node.server.state.keyspace.databases[location[0]]
+    if (own := db.peek(location[1])) is None:
+        return False
+    try:  # The payload itself may have any form in which the source has loaded the value.
+        sent = restore_payload(restore[3], node.server.config, db.keyspace.limits)
+    except CommandError:
+        return False
+    return copy_payload(own.for_dump()) == copy_payload(sent)
 
 
 def drop_keys(node: LocalNode, slots: Sequence[int], target_id: str, keys: Sequence[Location]) -> None:

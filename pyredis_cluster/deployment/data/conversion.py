@@ -1,7 +1,8 @@
-"""Takes the files of a `Server` with `dir` back to its original version, at a reset."""
+"""Rewrites the files of a server: for another version, or for keys that it got without a command."""
 
 from __future__ import annotations
 
+import contextlib
 import math
 from typing import TYPE_CHECKING
 
@@ -13,14 +14,23 @@ if TYPE_CHECKING:
     from pyredis_cluster.server.server import Server
 
 
+async def wait_for_background_job(server: Server) -> None:
+    """Wait until the server writes no dump and no AOF base file."""
+    await until(lambda: not server.background.is_active, math.inf, "")
+
+
 async def rewrite_files(server: Server) -> None:
-    """Write the dump and the AOF that a server has in the format of its version. Raises StartError."""
-    if server.disk.exists(server.config.path("dbfilename")) and not server.persistence.save():
-        raise StartError("The dump cannot be saved in the format of the original version.")
+    """Write the dump and the AOF that a server has anew, in the format of its version. Raises StartError."""
+    await wait_for_background_job(server)
+    path = server.config.path("dbfilename")
+    if server.disk.exists(path) and not server.persistence.save():
+        raise StartError(f"Cannot write {path}. The log of the server has the cause.")
     if not server.append_only.is_enabled:
         return
-    try:
+    with contextlib.suppress(CommandError):
         server.append_only.rewrite(in_transaction=False)
-    except CommandError:
-        raise StartError("The AOF cannot be rewritten in the format of the original version.") from None
-    await until(lambda: not server.background.is_active, math.inf, "")
+    await wait_for_background_job(server)
+    if server.append_only.has_rewrite_failed:
+        raise StartError(
+            f"Cannot write the AOF in {server.config.text('dir')}. The log of the server has the cause."
+        )

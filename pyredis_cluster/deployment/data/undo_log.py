@@ -5,7 +5,7 @@ from __future__ import annotations
 import weakref
 from collections.abc import Iterable, Iterator
 from functools import cache
-from typing import TYPE_CHECKING, Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from pyredis_cluster.keyspace.database import Database, due_in
 from pyredis_cluster.keyspace.types.string import String
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from pyredis_cluster.deployment.data.spill_file import Extent, SpillFile
     from pyredis_cluster.keyspace.keyspace import Keyspace
     from pyredis_cluster.keyspace.types.timed_hash import TimedHash
+    from pyredis_cluster.keyspace.types.value import Value
 
 _MIN_DEDUPLICATED_BYTES: Final = 10_000
 _MIN_SPILLED_BYTES: Final = 500
@@ -112,6 +113,7 @@ def copy_key(db: Database, key: bytes) -> KeyCopy | None:
     if (value := db.values.get(key)) is None:
         return None
     expires_ms = db.expires.get(key)
+    value = value.decoded()
     if type(value) is String:
         return KeyCopy(bytes(value.data), True, expires_ms)
     if value.has_field_times and (timed := cast("TimedHash", value)).is_live:
@@ -296,11 +298,16 @@ def _make_logging_class(plain: type[Database]) -> type[Database]:
         _save_originals(db, *db.values)
         return plain.renew(db)
 
+    def add_loaded(db: Database, values: dict[bytes, Value], *arguments: Any) -> bool:
+        _save_originals(db, *values)
+        return plain.add_loaded(db, values, *arguments)
+
     def swap_contents(db: Database, other: Database) -> None:
         for database in (db, other):
             _save_originals(database, *db.values, *other.values)
         plain.swap_contents(db, other)
 
     names = ("add", "add_replacing", "put", "discard", "set_expire", "remove_expire")
-    methods = {name: wrap_method(name) for name in names} | {"renew": renew, "swap_contents": swap_contents}
+    methods = {name: wrap_method(name) for name in names}
+    methods |= {"renew": renew, "add_loaded": add_loaded, "swap_contents": swap_contents}
     return type(f"Logging{plain.__name__}", (plain,), {"__slots__": (), **methods})

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.deployment.data.snapshot import get_cached_scripts
-from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location, copy_key
+from pyredis_cluster.deployment.initial_data.keys import InitialKeys, KeyColumns
 from pyredis_cluster.protocol.slots import key_slot
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ class InitialData:
     time `time_ms`.
     """
 
-    keys: Mapping[Location, KeyCopy]
+    keys: InitialKeys
     time_ms: int
     functions: Sequence[bytes]
     scripts: Sequence[bytes]
@@ -34,13 +34,8 @@ class InitialData:
         """Copy the data of a server. O(data)."""
         state = server.state
         state.update_time()
-        keys = {}
-        for db in state.keyspace.databases:
-            for key in db.values:
-                if db.peek_only(key) is not None and (copy := copy_key(db, key)):
-                    keys[db.index, key] = copy
         return cls(
-            keys,
+            InitialKeys((db.index, KeyColumns.copy_from(db)) for db in state.keyspace.databases),
             state.keyspace.now_ms,
             list(state.function_libraries),
             sorted(get_cached_scripts(server)),
@@ -52,9 +47,11 @@ class InitialData:
 
         `owners[slot]` is the port of the primary that owns `slot`.
         """
-        parts: dict[int, dict[Location, KeyCopy]] = {port: {} for port in owners}
-        for location, copy in self.keys.items():
-            _, key = location
-            port = owners[key_slot(key)]
-            parts[port][location] = copy
-        return {port: replace(self, keys=keys) for port, keys in parts.items()}
+        parts: dict[int, list[tuple[int, KeyColumns]]] = {port: [] for port in owners}
+        for number, columns in self.keys.databases.items():
+            positions: dict[int, list[int]] = {port: [] for port in parts}
+            for position, slot in enumerate(map(key_slot, columns.names)):
+                positions[owners[slot]].append(position)
+            for port, databases in parts.items():
+                databases.append((number, columns.select(positions[port])))
+        return {port: replace(self, keys=InitialKeys(databases)) for port, databases in parts.items()}

@@ -1,16 +1,19 @@
-"""Writes a shard's initial data to one node, and restores it after a test has changed it."""
+"""Restores a node's initial data after a test has changed it."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, cast
 
 from pyredis_cluster.deployment.data.snapshot import apply_unchecked
 from pyredis_cluster.deployment.data.undo_log import LazySnapshot, Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
 from pyredis_cluster.deployment.initial_data.renewal import RenewalSchedule
-from pyredis_cluster.deployment.initial_data.stream_times import has_consumers, shift_consumer_times
+from pyredis_cluster.deployment.initial_data.stream_times import (
+    measure_streams_with_consumers,
+    shift_consumer_times,
+)
 from pyredis_cluster.keyspace.key_order import KeyOrder
 from pyredis_cluster.protocol.numbers import INT64_MAX
 from pyredis_cluster.server.storage.handover import move_contents
@@ -20,16 +23,12 @@ if TYPE_CHECKING:
     from pyredis_cluster.scripting.scripting import Scripting
     from pyredis_cluster.server.server import Server
 
-_BATCH_BYTES: Final = 1 << 20
-_OVERHEAD_BYTES_PER_REQUEST: Final = 200
-"""Added to each request's size, so that a batch of many small keys does not block the server for long."""
-
 Write = tuple[int, list[bytes]]
 """The number of a database, and a request for it."""
 
 
 class DataKeeper:
-    """Writes the initial data to one node, tracks which keys change afterwards, and restores them.
+    """Tracks which keys of a node differ from the initial data, and restores them.
 
     The TTLs of the keys in `data` count from the Unix time `now_ms`. Methods that write raise StateError if a
     command fails.
@@ -41,12 +40,9 @@ class DataKeeper:
     def __init__(self, data: InitialData, now_ms: int, limits: EncodingLimits) -> None:
         self._data = data
         self._limits = limits
-        self._stream_bytes = {
-            location: len(copy.content) for location, copy in data.keys.items() if has_consumers(copy, limits)
-        }
+        self._stream_bytes = measure_streams_with_consumers(data.keys, limits)
         """The size of each stream with consumers."""
         self._renewal = RenewalSchedule(data, now_ms, self._stream_bytes)
-        self._remaining_writes = self._make_writes(data.keys, now_ms)
         self._snapshot: LazySnapshot | None = None
         """Records the keys written since the last `restore`. None while changes are not tracked."""
         self.also_changed: set[Location] = set()
@@ -55,36 +51,10 @@ class DataKeeper:
     @cached_property
     def _key_positions(self) -> dict[int, dict[bytes, int]]:
         """For each database, the position of each key in the order of the initial data."""
-        positions: dict[int, dict[bytes, int]] = {0: {}}
-        for number, key in self._data.keys:
-            positions_in_database = positions.setdefault(number, {})
-            positions_in_database[key] = len(positions_in_database)
-        return positions
+        return {0: {}} | {number: columns.positions for number, columns in self._data.keys.databases.items()}
 
-    def fill(self, server: Server) -> int:
-        """Write the next batch of keys to a primary. Return their number, or 0 if all keys are written."""
-        batch = []
-        size = 0
-        for number, request in self._remaining_writes:
-            batch.append((number, request))
-            size += _OVERHEAD_BYTES_PER_REQUEST + sum(map(len, request))
-            if size >= _BATCH_BYTES:
-                break
-        _apply_writes(server, batch)
-        return len(batch)
-
-    def finish_filling(self, server: Server) -> None:
-        """Start tracking changes. Call this when all keys are written.
-
-        Keys that have already expired count as changed, so that the next `restore` writes them again.
-        """
-        databases = server.state.keyspace.databases
-        self.also_changed = {
-            (number, key) for number, key in self._data.keys if key not in databases[number].values
-        }
-        self._track_changes(server)
-
-    def _track_changes(self, server: Server) -> None:
+    def track_changes(self, server: Server) -> None:
+        """Start to track changes. The server must have exactly the initial data."""
         self._snapshot = LazySnapshot(server.state.keyspace)
 
     @property
@@ -124,7 +94,7 @@ class DataKeeper:
         if _is_replica(server):
             for number, key in self._find_extra_keys(server):
                 server.state.keyspace.databases[number].discard(key)
-            self._track_changes(server)
+            self.track_changes(server)
         else:
             self._restore_primary(server)
         self.remove_traces(server)
@@ -148,7 +118,7 @@ class DataKeeper:
             self._snapshot = None  # The server was restarted, and has loaded the user's files.
         changed = self.take_changes() | self.also_changed
         self.also_changed = set()
-        were_keys_kept = self.restore_definitions(server)
+        were_keys_kept = restore_definitions(server, self._data)
         if not were_keys_kept:
             changed = set(self._data.keys)
         now_ms = _now_ms(server)
@@ -156,7 +126,7 @@ class DataKeeper:
         blocked_on = _find_keys_with_blocked_clients(server) & changed & self._data.keys.keys()
         _apply_writes(server, self._make_writes(self._sort_in_initial_order(changed - blocked_on), now_ms))
         _apply_writes(server, self._make_writes(self._find_extra_keys(server), now_ms))
-        self._track_changes(server)
+        self.track_changes(server)
         # A client that is blocked on one of these keys, as in BLPOP, takes an element as soon as it is
         # written. So write them after tracking has begun, and the next reset will undo that too.
         _apply_writes(server, self._make_writes(sorted(blocked_on), now_ms))
@@ -173,24 +143,6 @@ class DataKeeper:
             return number, position, key
 
         return sorted(locations, key=sort_key)
-
-    def restore_definitions(self, server: Server) -> bool:
-        """Restore functions, scripts and indexes. Return False if all keys had to be deleted for that."""
-        state, data = server.state, self._data
-        requests = state.modules.clearing_requests()
-        if list(state.function_libraries) != data.functions:
-            requests.append([b"FUNCTION", b"FLUSH"])
-            requests += [[b"FUNCTION", b"LOAD", code] for code in data.functions]
-        requests += [[b"SCRIPT", b"LOAD", source] for source in data.scripts]
-        current_module_requests = state.modules.restoring_requests()
-        # Keys can stay if the indexes are unchanged, or if there are none that would have to be dropped.
-        keeps_keys = current_module_requests in ([], data.module_requests)
-        if not keeps_keys:
-            requests.append([b"FLUSHDB", b"SYNC"])  # It drops all indexes. FLUSHALL would also save.
-        if current_module_requests != data.module_requests:
-            requests += data.module_requests
-        _apply_writes(server, [(0, request) for request in requests])
-        return keeps_keys
 
     def _find_extra_keys(self, server: Server) -> list[Location]:
         """Return the server's keys that are not part of the initial data.
@@ -236,6 +188,25 @@ class DataKeeper:
                 yield number, self._make_restore_request((number, key), delay_ms)
             else:
                 yield number, [b"PEXPIREAT", key, b"%d" % min(copy.expires_ms + delay_ms, INT64_MAX)]
+
+
+def restore_definitions(server: Server, data: InitialData) -> bool:
+    """Restore functions, scripts and indexes. Return False if all keys had to be deleted for that."""
+    state = server.state
+    requests = state.modules.clearing_requests()
+    if list(state.function_libraries) != data.functions:
+        requests.append([b"FUNCTION", b"FLUSH"])
+        requests += [[b"FUNCTION", b"LOAD", code] for code in data.functions]
+    requests += [[b"SCRIPT", b"LOAD", source] for source in data.scripts]
+    current_module_requests = state.modules.restoring_requests()
+    # Keys can stay if the indexes are unchanged, or if there are none that would have to be dropped.
+    keeps_keys = current_module_requests in ([], data.module_requests)
+    if not keeps_keys:
+        requests.append([b"FLUSHDB", b"SYNC"])  # It drops all indexes. FLUSHALL would also save.
+    if current_module_requests != data.module_requests:
+        requests += data.module_requests
+    _apply_writes(server, [(0, request) for request in requests])
+    return keeps_keys
 
 
 def _apply_writes(server: Server, writes: Iterable[Write]) -> None:

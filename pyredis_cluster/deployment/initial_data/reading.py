@@ -31,7 +31,9 @@ from pyredis_cluster.deployment.initial_data.files import (
     read_modification_time_ms,
     refuse_archive,
 )
-from pyredis_cluster.deployment.initial_data.keeper import DataKeeper
+from pyredis_cluster.deployment.initial_data.filling import make_batches
+from pyredis_cluster.deployment.initial_data.keeper import restore_definitions
+from pyredis_cluster.deployment.initial_data.keys import InitialKeys, KeyColumns
 from pyredis_cluster.deployment.initial_data.loader import Loader
 from pyredis_cluster.deployment.initial_data.merging import Merger
 from pyredis_cluster.deployment.initial_data.replay import CommandFileClient, is_data_command
@@ -250,10 +252,11 @@ class InitialDataReader:
         if self._loader is not None and self._can_run_commands:
             return self._loader
         loader = self._start_new_loader(self._now_ms)
-        keeper = DataKeeper(self._merger.take(), self._now_ms, loader.server.state.keyspace.limits)
+        data = self._merger.take()
         try:
-            keeper.restore_definitions(loader.server)
-            while keeper.fill(loader.server):
+            restore_definitions(loader.server, data)
+            for batch in make_batches(data.keys, delay_ms=0):
+                batch.add_to(loader.server)
                 await asyncio.tasks.sleep(0)
         except StateError as error:
             raise load_error("the initial data", str(error)) from None
@@ -282,18 +285,17 @@ class InitialDataReader:
         self._close_loader()
         chosen_db = self._spec.load_db if db_index is None else db_index
         if chosen_db is not None:
-            self._skipped_key_counts.update(db for db, _ in data.keys if db != chosen_db)
-            keys = {(0, key): copy for (db, key), copy in data.keys.items() if db == chosen_db}
-            data = replace(data, keys=keys)
+            chosen = data.keys.databases.pop(chosen_db, KeyColumns())
+            self._skipped_key_counts.update(data.keys.counts())
+            data = replace(data, keys=InitialKeys([(0, chosen)]))
         self._merger.add(data, importing_slots)
 
     def _note_links(self, loader: Loader) -> None:
         for db in loader.databases:
-            for key, value in db.values.items():
-                if linked := value.linked_keys():
-                    self._links[key] = linked
-                else:
-                    self._links.pop(key, None)
+            self._links = {key: linked for key, linked in self._links.items() if key not in db.values}
+            self._links |= {
+                key: linked for key, value in db.values.items() if (linked := value.linked_keys())
+            }
 
     def _check_links(self, data: InitialData) -> None:
         """Raise InitialDataError for a compaction rule between two slots, which a cluster would ignore."""
@@ -326,7 +328,7 @@ class InitialDataReader:
         available = self._config.database_count
         if is_cluster and not self._config.has("cluster-databases"):
             available = 1
-        key_counts = Counter(db for db, _ in data.keys)
+        key_counts = Counter(data.keys.counts())
         if max(key_counts, default=0) >= available:
             raise load_error(
                 file_names, advice.explain_extra_databases(key_counts, available, is_cluster=is_cluster)

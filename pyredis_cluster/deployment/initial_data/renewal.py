@@ -7,12 +7,13 @@ the idle times of stream consumers may grow a little, depending on the size of t
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
-from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location
+from pyredis_cluster.deployment.data.undo_log import Location
 from pyredis_cluster.deployment.initial_data.content import InitialData
+from pyredis_cluster.deployment.initial_data.keys import InitialKeys
 
 _DRIFT_MS_PER_KEY: Final = 1.0
 """Renewing one key takes about a hundredth of this time on each node."""
@@ -37,13 +38,10 @@ class RenewalSchedule:
     """
 
     def __init__(self, data: InitialData, now_ms: int, stream_bytes: Mapping[Location, int]) -> None:
-        expiring = {location: copy for location, copy in data.keys.items() if copy.is_timed}
+        expiring = list(_list_first_expiries(data.keys))
         # Group the keys whose TTLs lie between the same two powers of two.
         by_magnitude: dict[int, _Group] = {}
-        for location, copy in expiring.items():
-            expires_ms = _first_expiry_ms(copy)
-            if expires_ms is None:
-                continue
+        for location, expires_ms in expiring:
             magnitude = (expires_ms - data.time_ms).bit_length()
             if magnitude not in by_magnitude:
                 shortest_ttl_ms = 2 ** (magnitude - 1)
@@ -72,9 +70,11 @@ class RenewalSchedule:
         return [group for group in self._groups if abs(now_ms - group.renewed_ms) > group.allowed_drift_ms]
 
 
-def _first_expiry_ms(copy: KeyCopy) -> int | None:
-    """Return the earliest expiry time of a key and its hash fields, or None if nothing expires."""
-    times = [copy.expires_ms]
-    if not isinstance(copy.content, bytes):
-        times.append(copy.content.next_ms())
-    return min(filter(None, times), default=None)
+def _list_first_expiries(keys: InitialKeys) -> Iterator[tuple[Location, int]]:
+    """Yield each key that expires or has hash fields that do, with the earliest of these times."""
+    for number, columns in keys.databases.items():
+        for name, _, content, expires_ms in columns.rows():
+            if not isinstance(content, bytes):
+                expires_ms = min(filter(None, (expires_ms, content.next_ms())), default=None)
+            if expires_ms is not None:
+                yield (number, name), expires_ms

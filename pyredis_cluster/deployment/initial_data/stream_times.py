@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from pyredis_cluster.deployment.data.undo_log import KeyCopy
+from pyredis_cluster.deployment.data.undo_log import KeyCopy, Location
+from pyredis_cluster.deployment.initial_data.keys import InitialKeys
 from pyredis_cluster.keyspace.limits import EncodingLimits
 from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.persistence.rdb import opcodes
-from pyredis_cluster.persistence.rdb.dump import copy_payload
-from pyredis_cluster.persistence.rdb.values import load_value
+from pyredis_cluster.persistence.rdb.dump import copy_payload, decode_copy
 
 _STREAM_TYPES: Final = frozenset(
     (
@@ -22,16 +22,28 @@ _STREAM_TYPES: Final = frozenset(
 )
 
 
-def has_consumers(copy: KeyCopy, limits: EncodingLimits) -> bool:
-    """Return whether a key is a stream with consumers. O(size) for a stream, else O(1)."""
-    if copy.is_string or not isinstance(copy.content, bytes) or copy.content[0] not in _STREAM_TYPES:
-        return False
-    return any(group.consumers for group in _load_stream(copy, limits).groups.values())
+def measure_streams_with_consumers(keys: InitialKeys, limits: EncodingLimits) -> dict[Location, int]:
+    """Return the size of each stream that has consumers. O(keys), and O(size) for each stream."""
+    return {
+        (number, name): len(content)
+        for number, columns in keys.databases.items()
+        for name, kind, content, _ in columns.rows()
+        if kind in _STREAM_TYPES and isinstance(content, bytes)
+        if any(group.consumers for group in _decode(kind, content, limits).groups.values())
+    }
 
 
 def shift_consumer_times(copy: KeyCopy, delay_ms: int, limits: EncodingLimits) -> KeyCopy:
     """Return a copy of a stream with all delivery and consumer times `delay_ms` later. O(size)."""
-    stream = _load_stream(copy, limits)
+    payload = copy.content
+    assert isinstance(payload, bytes)
+    stream = _decode(payload[0], payload[1:], limits)
+    shift_consumers(stream, delay_ms)
+    return copy._replace(content=copy_payload(stream))
+
+
+def shift_consumers(stream: Stream, delay_ms: int) -> None:
+    """Make all delivery and consumer times of a stream `delay_ms` later."""
     for group in stream.groups.values():
         for consumer in group.consumers.values():
             consumer.seen_ms = max(consumer.seen_ms + delay_ms, 0)
@@ -39,12 +51,9 @@ def shift_consumer_times(copy: KeyCopy, delay_ms: int, limits: EncodingLimits) -
                 consumer.active_ms = max(consumer.active_ms + delay_ms, 0)
             for entry_id, entry in consumer.pending.items():
                 group.assign(entry_id, entry, consumer, max(entry.delivery_time_ms + delay_ms, 0))
-    return copy._replace(content=copy_payload(stream))
 
 
-def _load_stream(copy: KeyCopy, limits: EncodingLimits) -> Stream:
-    payload = copy.content
-    assert isinstance(payload, bytes)
-    stream, _ = load_value(payload[0], payload, 1, limits, version=opcodes.REDIS_8_8_VERSION, now_ms=0)
+def _decode(kind: int, data: bytes, limits: EncodingLimits) -> Stream:
+    stream = decode_copy(kind, data, limits)
     assert isinstance(stream, Stream)
     return stream

@@ -6,6 +6,7 @@ only in `rss`, the memory of the whole process, and in the fragmentation, which 
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -25,6 +26,8 @@ from pyredis_cluster.keyspace.types.sizes import (
     strings_bytes,
     table_bytes,
 )
+from pyredis_cluster.keyspace.types.stored import StoredValue
+from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.version import has
 
 if TYPE_CHECKING:
@@ -215,6 +218,10 @@ def _sampled_bytes(database: Database) -> int:
     if len(items) > _SAMPLED_KEYS:
         newest = chain.from_iterable(reversed(each.items()) for each in reversed(dicts_of(database.values)))
         sampled.update(islice(newest, min(_SAMPLED_KEYS, len(items) - _SAMPLED_KEYS)))
+    for key, value in sampled.items():
+        if type(value) is StoredValue:  # Otherwise each INFO would decode it again.
+            with contextlib.suppress(CommandError):
+                sampled[key] = database.decode(key, value)
     value_bytes = sum([value.memory_bytes() for value in sampled.values()]) - OBJECT_BYTES * len(sampled)
     return (strings_bytes(sampled) + value_bytes) * len(items) // len(sampled)
 

@@ -42,6 +42,10 @@ class Value:
         """
         raise CommandError(WRONG_TYPE)
 
+    def decoded(self) -> Value:
+        """This value, or the one that a `StoredValue` stands for."""
+        return self
+
     def encoding(self) -> bytes:
         """The name of the encoding, as OBJECT ENCODING returns it."""
         raise NotImplementedError

@@ -90,6 +90,7 @@ class CommandsFormat:
         return b""
 
     def _requests(self, key: bytes, value: Value, expire_ms: int | None) -> Iterator[Request]:
+        value = value.decoded()
         if isinstance(value, Stream):
             yield from stream_commands(key, value, self._version, self._limits)
         else:
@@ -102,7 +103,7 @@ class RestoringFormat(CommandsFormat):
     """The snapshot of Redis's atomic slot migration: a RESTORE for all but strings and large values."""
 
     def _requests(self, key: bytes, value: Value, expire_ms: int | None) -> Iterator[Request]:
-        if isinstance(value, String) or len(value) > _MOST_RESTORED_ITEMS:
+        if value.type_name == String.type_name or len(value) > _MOST_RESTORED_ITEMS:
             yield from super()._requests(key, value, expire_ms)
         else:
             payload = dump_payload(value, written_version(self._version))

@@ -64,6 +64,22 @@ def copy_payload(value: Value, *, compress: bool = False) -> bytes:
     return _with_footer(_encode(value, compress, None), _COPY_VERSION)
 
 
+def encode_copy(value: Value) -> tuple[int, bytes]:
+    """The type byte and the data of the payload for a copy of `value`. O(n)."""
+    kind, pieces = encode_value(value, False, None)
+    return kind, b"".join(pieces)
+
+
+def decode_copy(kind: int, data: bytes, limits: EncodingLimits) -> Value:
+    """The value for a result of `encode_copy`. Raises RdbError if a server with `limits` lacks its type."""
+    return load_value(kind, data, 0, limits, version=_COPY_VERSION)[0]
+
+
+def as_copy_payload(kind: int, data: bytes) -> bytes:
+    """The payload for a result of `encode_copy`. O(n)."""
+    return _with_footer(bytes((kind,)) + data, _COPY_VERSION)
+
+
 def as_copy(payload: bytes) -> bytes:
     """Turn a payload into that of a copy. A damaged one is returned unchanged. O(n)."""
     if len(payload) < _FOOTER_BYTES:

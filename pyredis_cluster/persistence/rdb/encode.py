@@ -14,7 +14,8 @@ Each value is written in the oldest form that can hold all of it, so that old se
     22-25 hash with fields that expire                  see `field_times`
     28    array                                         see `arrays`
 
-A server that loads these forms chooses the same encodings as for new values.
+A server that loads these forms chooses the same encodings as for new values. A `StoredValue` keeps the form
+in which it was loaded, if the RDB version has that.
 
 Source: rdb.c of Redis 7.2.
 """
@@ -31,6 +32,7 @@ from pyredis_cluster.keyspace.types.list import List
 from pyredis_cluster.keyspace.types.module_value import ModuleValue
 from pyredis_cluster.keyspace.types.set import INTSET, Set
 from pyredis_cluster.keyspace.types.sorted_set import SortedSet
+from pyredis_cluster.keyspace.types.stored import StoredValue
 from pyredis_cluster.keyspace.types.stream import Stream
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
@@ -40,6 +42,7 @@ from pyredis_cluster.persistence.rdb.encode_stream import encode_stream
 from pyredis_cluster.persistence.rdb.encode_strings import encode_length, encode_string, encode_strings
 from pyredis_cluster.persistence.rdb.field_times import encode_hash_with_times
 from pyredis_cluster.persistence.rdb.modules import encode_module_value
+from pyredis_cluster.persistence.rdb.versions import newest_type
 
 _BATCH = 512
 """Number of container elements that are encoded into each yielded piece."""
@@ -53,6 +56,11 @@ def encode_value(value: Value, compress: bool, version: int | None = None) -> tu
     The value must not change until all pieces were taken. A stream leaves out what the RDB `version` cannot
     hold. Raises TypeError if the type is unknown.
     """
+    if type(value) is StoredValue:
+        # Its bytes may be compressed. Copies, which have no `version`, are equal if their values are.
+        if compress and version is not None and value.form.kind <= newest_type(version):
+            return value.form.kind, (value.data,)
+        value = value.decoded()
     if isinstance(value, String):
         return opcodes.TYPE_STRING, (encode_string(value.data, compress),)
     if isinstance(value, Hash):

@@ -14,10 +14,11 @@ Source: rdbLoadRioWithLoadingCtx of Redis 7.2.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Protocol
 
 from pyredis_cluster.keyspace.limits import EncodingLimits
+from pyredis_cluster.keyspace.types.stored import StoredValue
 from pyredis_cluster.keyspace.types.string import String
 from pyredis_cluster.keyspace.types.value import Value
 from pyredis_cluster.persistence.rdb import opcodes
@@ -32,6 +33,7 @@ from pyredis_cluster.persistence.rdb.errors import (
 )
 from pyredis_cluster.persistence.rdb.modules import read_auxiliary
 from pyredis_cluster.persistence.rdb.slot_imports import SlotImport, read_slot_import
+from pyredis_cluster.persistence.rdb.stored import RdbForm, make_forms
 from pyredis_cluster.persistence.rdb.strings import (
     SMALL_INTEGERS,
     read_compressed,
@@ -46,6 +48,11 @@ _WINDOW_BYTES = 1 << 20
 _CHECKSUM_SLICE_BYTES = 4 << 20
 _LARGE_KEY_BYTES = 64 << 10
 _NO_EXPIRY = -1
+_TINY_BYTES = 16
+"""A container of at most this size is decoded once, because it may be empty."""
+
+Entry = tuple[bytes, Value, int | None, int | None, int | None]
+"""A key, its value, its expiry time, its idle seconds and its use count. The data may lack the last three."""
 
 
 class RdbSink(Protocol):
@@ -60,14 +67,8 @@ class RdbSink(Protocol):
     def resize(self, keys: int, expires: int) -> None:
         """Expect about `keys` keys in this database, `expires` of them with an expiry time."""
 
-    def entry(
-        self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None
-    ) -> None:
-        """Receive a key with its value and its expiry time, if it has one.
-
-        `idle_s` or `frequency` says how recently or how often the key was used, if the data contains that.
-        The sink must set `value.lru`, the time of the last access, which is still 0.
-        """
+    def add(self, entries: Sequence[Entry]) -> None:
+        """Receive some keys. The sink must set each `value.lru`, the time of the last access."""
 
     def aux(self, name: bytes, value: bytes) -> None:
         """Receive an auxiliary field of the server that wrote the data. Most come before the first key."""
@@ -106,6 +107,7 @@ class RdbReader:
         window_bytes: int = _WINDOW_BYTES,
         takes_slot_imports: bool = False,
         check: RdbCheck | None = None,
+        newest_stored_kind: int = -1,
     ) -> None:
         """`data` begins with RDB data and may be longer.
 
@@ -113,6 +115,8 @@ class RdbReader:
         expired at `now_ms` are dropped; 0 keeps all, as replicas must. Records of unfinished slot imports are
         an error, unless `takes_slot_imports` is set: then they are collected in `slot_imports`.
         Without a `check`, every known RDB version is read.
+
+        Values of the types up to `newest_stored_kind` can stay undecoded, if a checksum vouches for them.
         """
         self.position = 0
         self.version = 0
@@ -127,6 +131,12 @@ class RdbReader:
         self._sink = sink
         self._limits = limits
         self._check_crc = check_crc
+        self._newest_stored_kind = newest_stored_kind
+        self._forms: dict[int, RdbForm] = {}
+        self._entries: list[Entry] = []
+        """The keys that the sink has not got yet."""
+        self._stored: list[StoredValue] = []
+        """The values that must still be checked if the data turns out to have no checksum."""
         self._now_ms = now_ms
         self._window_bytes = window_bytes
         self._stop = 0
@@ -154,7 +164,10 @@ class RdbReader:
         try:
             if self._body_end is None:
                 self._stop = self.position + max(budget, 1)
-                next(self._steps, None)
+                try:
+                    next(self._steps, None)
+                finally:
+                    self._pass_on()
             is_done = self._verify()
             if self._arriving is not None:
                 self._arriving.release(self._checked_position())
@@ -162,6 +175,12 @@ class RdbReader:
         except BaseException as failure:
             self._failure = failure
             raise
+
+    def _pass_on(self) -> None:
+        if self._entries:
+            entries = self._entries.copy()
+            self._entries.clear()
+            self._sink.add(entries)
 
     def _verify(self) -> bool:
         """Add a limited number of the bytes read so far to the running checksum.
@@ -211,9 +230,24 @@ class RdbReader:
             return
         if noted == 0:
             self.checksum_disabled = True
+            self._check_stored_values()
         elif noted != self._crc:
             line = f"Wrong RDB checksum expected: ({self._crc:x}) but got ({noted:x}). Aborting now."
             raise RdbError("RDB CRC error", end, line=line)
+        self._stored.clear()
+
+    def _check_stored_values(self) -> None:
+        for value in self._stored:
+            try:
+                load_value(value.form.kind, value.data, 0, self._limits)
+            except RdbError as error:
+                raise RdbError(error.message, self.position) from None
+
+    def _may_have_checksum(self) -> bool:
+        """Whether a checksum may be verified. In an AOF or a full sync, only the end of the data tells."""
+        if not self._check_crc or self.version < opcodes.FIRST_VERSION_WITH_CHECKSUM:
+            return False
+        return self._arriving is not None or any(self._data[-opcodes.CHECKSUM_BYTES :])
 
     def _read_header(self) -> None:
         head = bytes(self._data[: opcodes.ORIGIN_BYTES])
@@ -223,6 +257,8 @@ class RdbReader:
         if self._check is None:
             _require_known(self.version)
         self.position = opcodes.HEADER_BYTES
+        if self._may_have_checksum():
+            self._forms = make_forms(self._limits, self._newest_stored_kind)
 
     def _window(self, start: int, size: int) -> tuple[bytes, int, int]:
         """Get a `bytes` window of the data that contains the offset `start`.
@@ -239,13 +275,13 @@ class RdbReader:
         """Read the RDB data and pass its keys to the sink.
 
         Yields when the byte budget of the current `advance` call is used up, or when more data must arrive.
-        String values are decoded inline for speed, since large files mostly contain strings.
+        Keys and plain strings are read inline for speed, since large files mostly contain them.
         """
         check = self._check
         while self._must_wait(opcodes.HEADER_BYTES if check is None else opcodes.ORIGIN_BYTES):
             yield
         self._read_header()
-        entry = self._sink.entry
+        entries, forms, stored = self._entries, self._forms, self._stored
         limits = self._limits
         version, now_ms = self.version, self._now_ms
         integers = SMALL_INTEGERS
@@ -268,7 +304,9 @@ class RdbReader:
                     expire_ms = from_bytes(window[position + 1 : position + 9], "little", signed=True)
                     position += 9
                     kind = window[position]
-                if kind == 0:
+                if kind < first_opcode:
+                    if check is not None and kind > opcodes.TYPE_STREAM_LISTPACKS_3:
+                        check.check_type(kind, version)
                     head = window[position + 1]
                     if head < 64:
                         begin = position + 2
@@ -276,6 +314,16 @@ class RdbReader:
                         key = window[begin:position]
                     else:
                         key, position = read_string(window, position + 1)
+                if kind in forms and (kind or window[position] == opcodes.ENCODED_LZF):
+                    form, begin = forms[kind], position
+                    position = form.skip(window, begin)
+                    if position > size:
+                        raise short_read(size)
+                    if position - begin <= _TINY_BYTES:
+                        load_value(kind, window, begin, limits)
+                    value = StoredValue(form, window[begin:position])
+                    stored.append(value)
+                elif kind == 0:
                     head = window[position]
                     if head < 64:
                         begin = position + 1
@@ -302,9 +350,6 @@ class RdbReader:
                         raise short_read(size)
                     value = String(data)
                 elif kind < first_opcode:
-                    if check is not None and kind > opcodes.TYPE_STREAM_LISTPACKS_3:
-                        check.check_type(kind, version)
-                    key, position = read_string(window, position + 1)
                     value, position = load_value(
                         kind, window, position, limits, version=version, now_ms=now_ms
                     )
@@ -354,8 +399,11 @@ class RdbReader:
                 stop = self._stop - base
                 continue
             if value is not None:
-                entry(key, value, None if expire_ms == _NO_EXPIRY else expire_ms, idle_s, frequency)
+                entries.append(
+                    (key, value, None if expire_ms == _NO_EXPIRY else expire_ms, idle_s, frequency)
+                )
             elif tell is not None:
+                self._pass_on()
                 tell()
                 continue
             expire_ms = idle_s = frequency = None

@@ -143,3 +143,34 @@ def read_strings(data: bytes, position: int, count: int) -> tuple[list[bytes], i
     if position > size:
         raise short_read(size)
     return strings, position
+
+
+def skip_string(data: bytes, position: int) -> int:
+    """Return the position after a string, which may be beyond the data. Raises RdbError, IndexError."""
+    head = data[position]
+    if head < 64:
+        return position + 1 + head
+    if head < 128:
+        return position + 2 + ((head & 63) << 8 | data[position + 1])
+    if head == ENCODED_LZF:
+        length, position = read_length(data, position + 1)
+        head = data[position]  # Of the original length, which takes one or two bytes for most strings.
+        return length + (position + 1 + (head >> 6) if head < 128 else read_length(data, position)[1])
+    if head >= ENCODED_INT8:
+        return _read_integer(data, position, head)[1]
+    length, position = read_length(data, position)
+    return position + length
+
+
+def skip_strings(data: bytes, position: int, count: int, gap: int = 0) -> int:
+    """Like `skip_string`, for `count` strings, each of which is followed by `gap` other bytes."""
+    step = 1 + gap
+    for _ in range(count):
+        head = data[position]
+        if head < 64:
+            position += head + step
+        elif ENCODED_INT8 <= head <= ENCODED_INT32:
+            position += (1 << head - ENCODED_INT8) + step
+        else:
+            position = skip_string(data, position) + gap
+    return position

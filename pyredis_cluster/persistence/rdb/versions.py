@@ -42,6 +42,11 @@ def written_version(of: Version) -> int:
     return next(number for since, number in _WRITTEN_SINCE.items() if has(of, since))
 
 
+def newest_type(rdb_version: int) -> int:
+    """The highest type byte that every reader of this RDB version knows."""
+    return _NEWEST_TYPE[rdb_version]
+
+
 def readable_versions(config: Config) -> Container[int]:
     """The RDB versions that a server with this configuration accepts."""
     own = written_version(config.version)

@@ -72,9 +72,8 @@ def copy_of(server: ServerState) -> ServerState:
         if not db.values:
             continue
         sink.select(db.index)
-        for key, value in db.values.items():
-            copied = value.copy()
-            sink.entry(key, copied, db.expires.get(key), None, None)
-            copied.lru = value.lru
+        sink.add([(key, value.copy(), db.expires.get(key), None, None) for key, value in db.values.items()])
+        for key, copied in keyspace.databases[db.index].values.items():
+            copied.lru = db.values[key].lru
     state.eviction.count_anew()
     return state

@@ -103,6 +103,11 @@ class AppendOnlyFile(AppendOnly):
         return self._config.flag("appendonly")
 
     @property
+    def has_rewrite_failed(self) -> bool:
+        """Whether the latest rewrite has failed, or could not begin."""
+        return not self._rewriter.last_status_ok
+
+    @property
     def has_all_data(self) -> bool:
         """Whether the AOF files hold the whole data set. False until the first base file is complete."""
         return self._mode is _Mode.ON

@@ -15,7 +15,6 @@ from pyredis_cluster.persistence.aof.stream import AofFormatError, CommandReader
 from pyredis_cluster.persistence.rdb.errors import RdbError
 
 if TYPE_CHECKING:
-    from pyredis_cluster.keyspace.types.value import Value
     from pyredis_cluster.system import Disk
 
 RDB_MAGICS: Final = (b"REDIS", b"VALKEY")
@@ -76,9 +75,7 @@ class _NoData:
     def aux(self, name: bytes, value: bytes) -> None:
         """Ignore an AUX field of the snapshot, such as the version of the server that wrote it."""
 
-    def entry(
-        self, key: bytes, value: Value, expire_ms: int | None, idle_s: int | None, frequency: int | None
-    ) -> None:
+    def add(self, entries: object) -> None:
         """Raise `_DataFoundError`, because the snapshot holds a key."""
         raise _DataFoundError
 

@@ -266,12 +266,23 @@ class Loading:
         if self._run is not None:
             yield
             return
-        run = self._run = _Run(_Countdown(self._server, 0), 0, self._server.state.now_ms, lambda error: None)
-        self._enter(GATE_LOADING)
+        self.hold()
+        run = self._run
         try:
             yield
         finally:
-            self._end(run, None)
+            if self._run is run:
+                self.abort()
+
+    def hold(self) -> None:
+        """Behave as if data were being loaded, until `release` or `abort`."""
+        self._run = _Run(_Countdown(self._server, 0), 0, self._server.state.now_ms, lambda error: None)
+        self._enter(GATE_LOADING)
+
+    def release(self) -> None:
+        """End `hold`, during which keys were put into the databases."""
+        self._exempt_if_many(self._server.state.keyspace.key_count())
+        self.abort()
 
     def prolong(self, duration_ms: int, done: Done) -> None:
         """Go on loading for a time, as if there were more data that takes 1 ms per byte. Then call `done`."""
@@ -364,6 +375,7 @@ class Loading:
     ) -> RdbReader:
         """Return a reader for RDB data that makes the checks of this server."""
         from pyredis_cluster.persistence.rdb.reader import RdbReader
+        from pyredis_cluster.persistence.rdb.versions import newest_type, written_version
         from pyredis_cluster.server.storage.version_check import VersionCheck
 
         server = self._server
@@ -375,6 +387,7 @@ class Loading:
             takes_slot_imports=self.converts or server.state.slot_migrations is not None,
             check=None if self.converts else VersionCheck(server),
             now_ms=now_ms,
+            newest_stored_kind=newest_type(written_version(server.config.version)),
         )
 
     def _open(
@@ -465,10 +478,14 @@ class Loading:
         if self._run is not run:
             return
         self._run = None
-        if run.sink is not None and run.sink.keys_loaded >= _FREEZE_FROM_KEYS and self.exempt_objects:
-            self.exempt_objects()  # Most of the loaded objects live long.
+        if run.sink is not None:
+            self._exempt_if_many(run.sink.keys_loaded)
         self._leave()
         run.done(error)
+
+    def _exempt_if_many(self, key_count: int) -> None:
+        if key_count >= _FREEZE_FROM_KEYS and self.exempt_objects:
+            self.exempt_objects()  # Most of the loaded objects live long.
 
     def _enter(self, gate_bit: int) -> None:
         self._busy_ns = 0

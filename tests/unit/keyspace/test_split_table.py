@@ -9,7 +9,6 @@ from pyredis_cluster.keyspace.keyspace import Keyspace
 from pyredis_cluster.keyspace.memory import MemoryLedger
 from pyredis_cluster.keyspace.split_table import SplitTable, dicts_of
 from pyredis_cluster.keyspace.types.string import String
-from pyredis_cluster.persistence import loading
 from pyredis_cluster.persistence.loading import KeyspaceSink
 from pyredis_cluster.persistence.rdb.form import RdbOptions, RdbSnapshot, rdb_at_once
 from pyredis_cluster.persistence.rdb.reader import RdbReader
@@ -36,8 +35,7 @@ class Chores:
 
 @pytest.fixture(autouse=True)
 def split_early(monkeypatch):
-    for module in (database, loading):
-        monkeypatch.setattr(module, "SPLIT_AT", SPLIT_AT)
+    monkeypatch.setattr(database, "SPLIT_AT", SPLIT_AT)
     monkeypatch.setattr(database, "MANY_KEYS", SPLIT_AT)
 
 

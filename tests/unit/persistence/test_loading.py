@@ -25,7 +25,7 @@ def made_keyspace(*, slotted: bool = False, lfu: bool = False) -> Keyspace:
 
 def put(sink: KeyspaceSink, key: bytes, data: bytes = b"v", expire_ms: int | None = None) -> String:
     value = String(data)
-    sink.entry(key, value, expire_ms, None, None)
+    sink.add([(key, value, expire_ms, None, None)])
     return value
 
 
@@ -137,21 +137,21 @@ class TestAccess:
     def test_was_as_long_ago_as_noted(self, idle_s: int, lru: int) -> None:
         sink = KeyspaceSink(made_keyspace(), drops_expired=True)
         value = String(b"v")
-        sink.entry(b"k", value, None, idle_s, None)
+        sink.add([(b"k", value, None, idle_s, None)])
         assert value.lru == lru
 
     def test_was_as_frequent_as_noted(self) -> None:
         keyspace = made_keyspace(lfu=True)
         sink = KeyspaceSink(keyspace, drops_expired=True)
         value = String(b"v")
-        sink.entry(b"k", value, None, None, 200)
+        sink.add([(b"k", value, None, None, 200)])
         assert keyspace.frequency.count(value.lru, NOW_S) == 200
         assert keyspace.frequency.count(put(sink, b"l").lru, NOW_S) == 5
 
     def test_of_the_other_kind_of_policy_means_nothing(self) -> None:
         sink = KeyspaceSink(made_keyspace(), drops_expired=True)
         value = String(b"v")
-        sink.entry(b"k", value, None, None, 200)
+        sink.add([(b"k", value, None, None, 200)])
         assert value.lru == NOW_S
 
 

@@ -70,7 +70,7 @@ def _find_in_project(project: CurrentProject) -> StateDirectory | None:
     if usual is not None and usual.is_occupied():
         return usual
     state_dirs = list_state_directories()
-    ended = []
+    ended: list[StateDirectory] = []
     for folder in project.folders:
         if candidates := [each for each in state_dirs if each.was_started_in(folder)]:
             chosen = _choose_among(candidates)

@@ -47,6 +47,7 @@ from pyredis_cluster.deployment.shapes.clustered import ClusterDeployment
 from pyredis_cluster.deployment.shapes.replicated import ReplicatedDeployment
 from pyredis_cluster.deployment.shapes.single import SingleDeployment
 from pyredis_cluster.deployment.waiting import until
+from pyredis_cluster.interpreter.collector import PAUSE
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.protocol.ports import HIGHEST_PORT
 from pyredis_cluster.server.errors import StartError, StateError, UnsupportedError
@@ -391,7 +392,8 @@ class Fleet(NodeHost[Any]):
             StartProgress(self.print_progress).show_loading, may_be_reset=may_be_reset
         )
         now_ms = time.time_ns() // 1_000_000
-        self.load_summary = await distributor.read(self.options.load, config, self.options.spec, now_ms)
+        with PAUSE:  # Collections would only scan the keys again and again.
+            self.load_summary = await distributor.read(self.options.load, config, self.options.spec, now_ms)
         self.deployment.distributor = distributor
 
     async def wait_until_ready(self) -> None:

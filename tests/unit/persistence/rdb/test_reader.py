@@ -40,8 +40,8 @@ def test_parts_in_their_order() -> None:
         def resize(self, keys: int, expires: int) -> None:
             heard.append(("resize", keys, expires))
 
-        def entry(self, key: bytes, *rest: object) -> None:
-            heard.append((key, *rest[1:]))
+        def add(self, entries: list[tuple[object, ...]]) -> None:
+            heard.extend((key, *rest) for key, _, *rest in entries)
 
         def aux(self, name: bytes, value: bytes) -> None:
             heard.append((name, value))
