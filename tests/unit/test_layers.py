@@ -34,7 +34,8 @@ EXECUTION_CORE = {
     ),
     *("maintenance.notifier", "maintenance.replacement", "tokens.logins", "valkey.session", "valkey.state"),
     *("memory.eviction", "memory.replication", "memory.report"),
-    *("monitoring.hot_keys", "monitoring.slot_statistics", "replication.replay", "replication.slot_trimming"),
+    *("monitoring.hot_keys", "monitoring.recorder", "monitoring.slot_statistics"),
+    *("replication.replay", "replication.slot_trimming"),
     *("waiting.acknowledgements", "waiting.blocking", "waiting.later_reply", "waiting.shards"),
 }
 """The modules of `execution/` that may know `ServerState`, `Session` or `Call`. Others get what they use."""
