@@ -46,6 +46,7 @@ ROWS = {
     "save": Row("SAVE after the plain start", costs.save, costs.save, 3, shows_memory=False),
     "restart": Row("restart of `up --standalone --dir`", costs.restart, costs.plain_start),
     "read": Row("plain start and a read of all keys", costs.start_and_read, costs.start_and_read),
+    "write": Row("the same data, written by commands", costs.write, costs.write),
 }
 
 

@@ -113,10 +113,11 @@ def _port_and_folder() -> Iterator[tuple[int, Path]]:
 
 
 @contextmanager
-def _server(program: Program, file: Path, key_count: int) -> Iterator[tuple[int, int, Path]]:
-    """Yield the pid, the port and the RDB file of a plain server that has loaded a copy of `file`."""
+def _server(program: Program, file: Path | None, key_count: int) -> Iterator[tuple[int, int, Path]]:
+    """Yield the pid, the port and the RDB file of a plain server that has loaded a copy of `file`, if any."""
     with _port_and_folder() as (port, folder):
-        shutil.copy(file, folder / "dump.rdb")
+        if file is not None:
+            shutil.copy(file, folder / "dump.rdb")
         options = ("--port", str(port), "--save", "", "--bind", "127.0.0.1")
         with started(program, *options, directory=folder) as running:
             # Polling with requests would cost the server CPU time.
@@ -145,6 +146,13 @@ def start_and_read(program: Program, dump: Dump) -> Cost:
     """The start of a plain server, and a read of every key."""
     with _server(program, dump.path, dump.data.key_count) as (pid, port, _):
         _send(port, dump.data.reads())
+        return _cost_of(pid)
+
+
+def write(program: Program, dump: Dump) -> Cost:
+    """The start of an empty server, and the commands that write the data."""
+    with _server(program, None, key_count=0) as (pid, port, _):
+        _send(port, dump.data.writes())
         return _cost_of(pid)
 
 
