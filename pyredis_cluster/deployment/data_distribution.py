@@ -114,8 +114,11 @@ class DataDistributor:
             self._report_progress(len(batch))
         for node in shard.nodes if self.may_be_reset else ():
             await node.call(_create_keeper, part, now_ms)
+        await primary.call(_end_filling)
+        for node in shard.replicas:
+            await node.call(_count_memory)
         for node in shard.nodes:
-            await node.call(_end_filling)
+            await node.call(_replace_files)
 
     def _report_progress(self, count: int) -> None:
         """Count `count` more written keys, and show the percentage. Only the first load reports progress."""
@@ -171,16 +174,20 @@ def _add_batch(node: LocalNode, batch: Batch) -> None:
     batch.add_to(node.server)
 
 
-async def _end_filling(node: LocalNode) -> None:
-    """Let a node serve its keys, and replace its files. If it restarted from them, it would lack the keys."""
-    server = node.server
-    if server.loading.is_active:
-        server.loading.release()
-    elif server.state.maxmemory:
-        server.state.eviction.count_anew()
-    await wait_for_background_job(server)
+def _end_filling(primary: LocalNode) -> None:
+    primary.server.loading.release()
+
+
+def _count_memory(replica: LocalNode) -> None:
+    if replica.server.state.maxmemory:
+        replica.server.state.eviction.count_anew()
+
+
+async def _replace_files(node: LocalNode) -> None:
+    """Replace the files of a filled node. If it restarted from the former ones, it would lack the keys."""
+    await wait_for_background_job(node.server)
     node.delete_snapshot()
-    await rewrite_files(server)
+    await rewrite_files(node.server)
 
 
 def _create_keeper(node: LocalNode, part: InitialData, now_ms: int) -> None:

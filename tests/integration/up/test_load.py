@@ -85,9 +85,10 @@ def test_a_load_that_a_node_refuses_saves_nothing(tmp_path, way):
 
 @pytest.mark.parametrize("name", ["SIGINT", "SIGKILL"])
 def test_interrupted_load_is_undone_at_the_next_start(tmp_path, name):
-    (tmp_path / "large").write_text("".join(f"SET {number} 1\n" for number in range(200_000)))
-    with started(OURS, *KEPT, "--load", "large", "--appendonly", "yes", directory=tmp_path) as process:
-        wait_until(lambda: any(each.stat().st_size for each in tmp_path.glob("kept/*/*/append*incr.aof")), 60)
+    (tmp_path / "large").write_text("".join(f"SET {number} 1\n" for number in range(1000)))
+    slow_aof = ("--appendonly", "yes", "--rdb-key-save-delay", "100000")
+    with started(OURS, *KEPT, "--load", "large", *slow_aof, directory=tmp_path) as process:
+        wait_until(lambda: any(tmp_path.glob("kept/*/*/append*.2.incr.aof")), 60)  # The rewrite has begun.
         process.signal(signal.SIGSTOP)
         assert "`up` is running in kept" in run(OURS, *KEPT, directory=tmp_path)[1]
         process.signal(getattr(signal, name))
