@@ -105,7 +105,7 @@ class DataDistributor:
         part = self._parts[primary.port]
         keeps_times = self._is_first_load and self._keeps_expiry_times
         now_ms = part.time_ms if keeps_times else await primary.call(_read_time_ms)
-        await primary.call(_begin_filling, replace(part, keys=InitialKeys()))
+        replid = await primary.call(_begin_filling, replace(part, keys=InitialKeys()))
         await catch_up()
         for batch in make_batches(part.keys, now_ms - part.time_ms):
             for node in shard.nodes:
@@ -114,9 +114,9 @@ class DataDistributor:
             self._report_progress(len(batch))
         for node in shard.nodes if self.may_be_reset else ():
             await node.call(_create_keeper, part, now_ms)
-        await primary.call(_end_filling)
         for node in shard.replicas:
-            await node.call(_count_memory)
+            await node.call(_end_filling_of_replica, replid)
+        await primary.call(_end_filling, len(shard.replicas))
         for node in shard.nodes:
             await node.call(_replace_files)
 
@@ -165,22 +165,35 @@ def _read_time_ms(node: LocalNode) -> int:
     return node.server.state.keyspace.now_ms
 
 
-def _begin_filling(primary: LocalNode, definitions: InitialData) -> None:
-    restore_definitions(primary.server, definitions)
-    primary.server.loading.hold()
+def _begin_filling(primary: LocalNode, definitions: InitialData) -> str:
+    """Return the id of a new replication history, since the former one has no record of the keys."""
+    server = primary.server
+    restore_definitions(server, definitions)
+    server.loading.hold()
+    server.state.replication.change_id(server.state.background_random)
+    return server.state.replication.replid
 
 
 def _add_batch(node: LocalNode, batch: Batch) -> None:
     batch.add_to(node.server)
 
 
-def _end_filling(primary: LocalNode) -> None:
+def _end_filling(primary: LocalNode, replica_count: int) -> None:
+    _resync_other_replicas(primary, replica_count)
     primary.server.loading.release()
 
 
-def _count_memory(replica: LocalNode) -> None:
+def _end_filling_of_replica(replica: LocalNode, replid: str) -> None:
+    replica.server.replication_roles.rename_history(replid)
+    _resync_other_replicas(replica, own_count=0)
     if replica.server.state.maxmemory:
         replica.server.state.eviction.count_anew()
+
+
+def _resync_other_replicas(node: LocalNode, own_count: int) -> None:
+    """Disconnect the replicas if some are not ours. Only ours know the new history, and can resume."""
+    if len(node.server.replicas) > own_count:
+        node.server.replicas.disconnect_all()
 
 
 async def _replace_files(node: LocalNode) -> None:

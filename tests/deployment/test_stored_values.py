@@ -6,7 +6,9 @@ import hiredis
 import pytest
 
 from pyredis_cluster import Cluster, SentinelGroup, Server, StartError, virtual_time
+from pyredis_cluster.deployment.data_distribution import DataDistributor
 from pyredis_cluster.deployment.initial_data import filling
+from pyredis_cluster.deployment.local_client import LocalClient
 from pyredis_cluster.keyspace.types.stored import StoredValue
 from tests.support.inloop import peer
 from tests.support.rdb import entry, file, intset, length, listpack, string, strings
@@ -156,15 +158,60 @@ async def test_a_restarted_replica_has_the_initial_data(dump, appendonly):
         assert replica.run("DBSIZE") == len(KEYS)
 
 
-@virtual_time
-async def test_a_primary_refuses_writes_until_its_replicas_have_all_keys(dump, monkeypatch):
-    add_to, replies = filling.Batch.add_to, []
+@pytest.fixture
+def before_each_batch(monkeypatch):
+    """A list of functions, which get the server that is about to be filled."""
+    functions, add_to = [], filling.Batch.add_to
 
-    def add_and_write(batch, server):
+    def call_and_add(batch, server):
+        for function in functions:
+            function(server)
         add_to(batch, server)
-        replies.append(server.loading.is_active)
 
-    monkeypatch.setattr(filling.Batch, "add_to", add_and_write)
+    monkeypatch.setattr(filling, "_BATCH_KEYS", 2)
+    monkeypatch.setattr(filling.Batch, "add_to", call_and_add)
+    return functions
+
+
+@virtual_time
+async def test_a_write_during_the_load_is_refused_and_reaches_no_replica(dump, before_each_batch):
+    errors = []
+
+    def write(server):
+        if server.replication_roles.primary is None:
+            with LocalClient(server) as client, pytest.raises(hiredis.ReplyError) as caught:
+                client.run("INCR", "counter")
+            errors.append(str(caught.value).split()[0])
+
+    before_each_batch.append(write)
     async with Cluster(primaries=1, replicas_per_primary=1, load=dump) as cluster:
-        assert replies == [True, False]
-        assert cluster.primaries[0].run("SADD", "set", "black") == 1
+        await asyncio.sleep(1)
+        assert errors == ["LOADING"] * 3
+        assert [node.run("DBSIZE") for node in cluster.nodes] == [len(KEYS)] * 2
+
+
+@pytest.mark.parametrize("position", [0, 1], ids=["of the primary", "of the replica"])
+@virtual_time
+async def test_an_outside_replica_that_has_synced_before_the_load_gets_the_keys(dump, monkeypatch, position):
+    load = DataDistributor.load
+
+    async def attach_and_load(distributor, shards, catch_up):
+        node = shards[0].nodes[position]
+        outsider.run("REPLICAOF", node.host, node.port)
+        await asyncio.sleep(10)
+        assert b"master_link_status:up" in outsider.run("INFO")
+        await load(distributor, shards, catch_up)
+
+    monkeypatch.setattr(DataDistributor, "load", attach_and_load)
+    async with Server() as outsider, SentinelGroup(replicas=1, sentinels=1, quorum=1, load=dump) as group:
+        await asyncio.sleep(10)
+        assert [node.run("DBSIZE") for node in (outsider, *group.replicas)] == [len(KEYS)] * 2
+        assert b"sync_full:%d" % (1 - position) in group.primary.run("INFO")
+
+
+@virtual_time
+async def test_a_filled_replica_resumes_without_a_full_sync(dump):
+    async with Cluster(primaries=1, replicas_per_primary=1, load=dump) as cluster:
+        cluster.primaries[0].run("CLIENT", "KILL", "TYPE", "replica")
+        await asyncio.sleep(5)
+        assert b"sync_full:0\r\nsync_partial_ok:1" in cluster.primaries[0].run("INFO")

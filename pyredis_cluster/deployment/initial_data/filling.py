@@ -64,6 +64,7 @@ class Batch:
         sink.resize(self._total, 0)
         sink.add(entries)
         keyspace.dirty += len(entries)
+        server.state.propagation.settled_dirty = keyspace.dirty  # They are not the next request's changes.
 
     def _decode(self, name: bytes, kind: int, content: bytes | TimedHash, limits: EncodingLimits) -> Value:
         if not isinstance(content, bytes):

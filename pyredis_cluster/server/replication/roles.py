@@ -187,6 +187,12 @@ class ReplicationRoles(interface.ReplicationRoles, primary_link.Owner):
         self._state.replication.adopt(replid, offset)
         self._side.position = Position(replid, offset, database)
 
+    def rename_history(self, replid: str) -> None:
+        """Go on under the new id of the primary, which has given this replica its new data in another way."""
+        if self._side.position is not None:
+            self._side.position.replid = replid
+            self._state.replication.adopt(replid, self._state.replication.offset)
+
     def _history_loaded(self, note: ReplicationNote) -> None:
         """Continue the replication history, with the id and offset that the loaded RDB file contains."""
         if self._server.starts_as_replica:
