@@ -229,13 +229,15 @@ def test_an_atomic_move_has_only_a_line_for_its_keys(version):
 
 @pytest.mark.level(2)
 def test_a_write_that_a_failover_has_lost_has_a_line_but_sentinels_have_none():
-    with SentinelGroup(replicas=1, down_after_ms=300, config={"requirepass": "secret"}) as group:
-        old = group.primary
+    with SentinelGroup(replicas=1, down_after_ms=30_000, config={"requirepass": "secret"}) as group:
+        old, new = group.servers
         with group.record_traffic() as traffic:
             group.partition([old], [node for node in group.nodes if node is not old])
             old.run("SET", "unreplicated", 1)
-            wait_until(lambda: not group.servers[1].is_replica, 60)
+            group.sentinels[0].run("SENTINEL", "FAILOVER", "mymaster")
+            wait_until(lambda: not new.is_replica, 60)
             group.heal()
+            old.run("REPLICAOF", new.host, new.port)  # The sentinels would wait for 8 seconds.
             wait_until(
                 lambda: (
                     old.is_replica

@@ -118,6 +118,28 @@ def test_logs_shows_that_a_node_stopped(detached):
     wait_until(lambda: f"127.0.0.1:{detached} is stopped" in run("pyredis-cluster logs"))
 
 
+def test_traffic_shows_who_wrote_a_key(detached):
+    run("pyredis-cluster cli set cart apple")
+    assert "set cart apple" in run("pyredis-cluster traffic --key cart").lower()
+
+
+def test_keys_lists_a_key_with_its_type(detached):
+    run("pyredis-cluster cli rpush queue job")
+    assert {"queue", "list"} <= set(run("pyredis-cluster keys").splitlines()[1].split())
+
+
+def test_load_adds_the_keys_of_a_file(detached):
+    Path("data.redis").write_text("SET cart apple\n")
+    run("pyredis-cluster load data.redis")
+    assert run("pyredis-cluster cli get cart") == "apple\n"
+
+
+def test_reset_deletes_what_was_written_since_the_start(detached):
+    run("pyredis-cluster cli set cart apple")
+    run("pyredis-cluster reset --yes")
+    assert run("pyredis-cluster cli exists cart") == "0\n"
+
+
 def test_restore_goes_back_to_the_safety_copy_of_a_server(tmp_path):
     config = {"dir": str(tmp_path), "appendonly": "yes"}
     with Server(config=config) as server:

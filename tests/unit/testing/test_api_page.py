@@ -26,6 +26,7 @@ INTERNAL_IN_THE_LOOP = {
     *("data_keeper", "prepare_clearing", "needs_clearing", "remember_initial_state"),
     *("has_saved_config", "has_user_files", "delete_snapshot", "kill_keeping_data"),
     *("copy_history", "endpoint_port", "is_reported", "startup_addresses", "url_at"),
+    *("pass_on_traffic", "set_recording"),
     *(
         "begin",
         "call",
@@ -63,7 +64,8 @@ def listed() -> dict[str, dict[str, bool]]:
         tables.setdefault(title, {})[name] = bool(prefix)
     for title in ("Server", "ClusterNode"):
         tables[title] |= tables["Node"]
-    del tables["ClusterCheck"], tables["ConfiguredHost"], tables["SimulatedWorld"]  # They are no handles.
+    for title in ("ClusterCheck", "ConfiguredHost", "SimulatedWorld", "TrafficRecording"):  # not handles
+        del tables[title]
     return tables
 
 

@@ -58,7 +58,7 @@ def test_another_project_cannot_take_a_name_that_is_in_use(project, run, tmp_pat
     project.run(up)
 
     monkeypatch.chdir(tmp_path)
-    assert "Choose one with --name" in run("logs", code=1)
+    assert "choose it with --name NAME" in run("logs", code=1)
     assert json.loads(run("status server --json"))["ok"]
     assert "is taken by" in run(up, code=1)
     assert "belongs to" in run("down server")
