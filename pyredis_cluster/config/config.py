@@ -9,7 +9,13 @@ from typing import Any, NamedTuple, TypeVar
 
 from pyredis_cluster.config.announcing import AnnounceRule
 from pyredis_cluster.config.directive import Directive
-from pyredis_cluster.config.directives import DIRECTIVES, LOCATE_DATA, directives_of, names_in_files, names_of
+from pyredis_cluster.config.directives import (
+    LOCATE_DATA,
+    defaults_of,
+    directives_of,
+    names_in_files,
+    names_of,
+)
 from pyredis_cluster.config.errors import SourceLine
 from pyredis_cluster.config.kinds import BadValue
 from pyredis_cluster.config.specials import OutputLimit, SavePoint
@@ -86,7 +92,7 @@ class Config:
         change_directory: ChangeDirectory = join_directory,
         log_warning: Callable[[str], None] | None = None,
     ) -> None:
-        self._values: dict[str, Any] = {name: entry.default for name, entry in DIRECTIVES.items()}
+        self._values: dict[str, Any] = dict(defaults_of(DEFAULT))
         self._values["dir"] = directory
         self._told: set[str] = set()
         self.origins: dict[str, SourceLine] = {}
@@ -498,9 +504,9 @@ class Config:
     def _become(self, of: Version) -> None:
         """Emulate Redis version `of`. Directives that are not set get the defaults of that version."""
         self.version = of
-        for name, directive in self.directives.items():
-            if name != "dir" and name not in self._told:
-                self._values[name] = directive.default_of(of)
+        kept = {name: self._values[name] for name in self._told | {"dir"} if name in self._values}
+        self._values.update(defaults_of(of))
+        self._values.update(kept)
 
     def _undo(self, old: Mapping[str, Any], hooks: Iterable[Hook]) -> None:
         self._values.update(old)

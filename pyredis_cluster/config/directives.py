@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import cache
 from types import MappingProxyType
+from typing import Any
 
 from pyredis_cluster.config.directive import Change, Directive
 from pyredis_cluster.config.tables import SUBJECTS
@@ -49,6 +50,12 @@ def directives_of(of: Version) -> Mapping[str, Directive]:
     for change in later + earlier:
         table[change.name] = replace(table[change.name], **change.fields)
     return MappingProxyType(table)
+
+
+@cache
+def defaults_of(of: Version) -> Mapping[str, Any]:
+    """The default value of each directive in version `of`, by name."""
+    return {name: directive.default_of(of) for name, directive in directives_of(of).items()}
 
 
 DIRECTIVES = directives_of(DEFAULT)
