@@ -7,19 +7,20 @@ makes one instance, which holds the module's state. `tests/modules/toy.py` is a 
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property, partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, TypeVar, cast
 
 from pyredis_cluster.config.module_arguments import read_pairs
 from pyredis_cluster.execution.declarations.command import Category, Command, CommandFlag, Docs, Handler
 from pyredis_cluster.execution.declarations.group import Additions, Group
 from pyredis_cluster.execution.declarations.keyspec import ACCESS, RW, UPDATE, KeyRange
+from pyredis_cluster.execution.declarations.lazy import LazyCommands
 from pyredis_cluster.execution.declarations.versions import commands_as_of, with_additions
 from pyredis_cluster.keyspace.types.module_value import Field, Fields, ModuleLoaders, ModuleValue
 from pyredis_cluster.module_finder import file_name, optional_modules
-from pyredis_cluster.protocol.reply import Reply
+from pyredis_cluster.protocol.reply import Raw, Reply, encode
 from pyredis_cluster.version import Version, has, is_valkey
 from pyredis_cluster.warm_up import warming_up
 
@@ -57,7 +58,7 @@ class Module:
     file: ClassVar[str] = ""
     """The file of an optional module, as `loadmodule` lines name it."""
     command_names: ClassVar[str] = ""
-    """The commands of an optional module, which is imported when one is used. `NAME@8.4.0` is a later one."""
+    """The module's commands, whose handlers are imported at first use. `NAME@8.4.0` is a later one."""
     version: int = 1
     options: ClassVar[str] = ""
     """`version` is shown by MODULE LIST and HELLO, and with `options` by INFO."""
@@ -85,7 +86,7 @@ class Module:
 
     @classmethod
     def names_in(cls, of: Version) -> list[bytes]:
-        """The lower-case names of the commands that the optional module has in version `of`."""
+        """The lower-case names of the commands that the module has in version `of`."""
         entries = [word.partition("@") for word in cls.command_names.lower().split()]
         return [name.encode() for name, _, since in entries if not since or has(of, since)]
 
@@ -206,39 +207,24 @@ class BareCommands(Additions):
         self.since(self._module.since, name.upper(), categories=general, module_categories=(category,))
 
 
-class _Table(Mapping[bytes, Command]):
-    """The commands of an optional module, whose handlers are imported when one of them is first needed."""
+@cache
+def _list_commands(module: type[Module], of: Version) -> Mapping[bytes, Command]:
+    """The commands of a module, whose handlers are imported when one of them is first needed."""
 
-    def __init__(self, module: type[Module], of: Version) -> None:
-        self._module, self._version = module, of
-        self._names = dict.fromkeys(module.names_in(of))
-
-    @cached_property
+    @cache
     @warming_up()
-    def _commands(self) -> Mapping[bytes, Command]:
-        groups = [each for each in self._module.declarations() if isinstance(each, Group)]
-        return commands_as_of(with_additions({}, groups, self._version), self._version)
+    def derive_all() -> Mapping[bytes, Command]:
+        groups = [each for each in module.declarations() if isinstance(each, Group)]
+        return commands_as_of(with_additions({}, groups, of), of)
 
-    def __getitem__(self, name: bytes) -> Command:
-        if name not in self._names:
-            raise KeyError(name)
-        return self._commands[name]
-
-    def __contains__(self, name: object) -> bool:
-        return name in self._names
-
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(self._names)
-
-    def __len__(self) -> int:
-        return len(self._names)
+    return LazyCommands(dict.fromkeys(module.names_in(of)), lambda name: derive_all()[name])
 
 
 def with_modules(
-    commands: Mapping[bytes, Command], optional: Iterable[type[Module]], of: Version
+    commands: Mapping[bytes, Command], modules: Iterable[type[Module]], of: Version
 ) -> Mapping[bytes, Command]:
-    """`commands` together with those that these optional modules have in version `of`."""
-    tables: list[Any] = [_Table(module, of) for module in optional]
+    """`commands` together with those that these modules have in version `of`."""
+    tables: list[Any] = [_list_commands(cast(Any, module), of) for module in modules]
     return ChainMap(*tables, cast("Any", commands)) if tables else commands
 
 
@@ -255,6 +241,7 @@ class Modules:
         self.loaded = {kind.name: kind(config, keyspace) for kind in kinds}
         self._keyspace = keyspace
         self._listener_changed = listener_changed
+        self._described: dict[int, Raw] = {}
         self._held: list[Callable[[], None]] | None = None
         modules = self.loaded.values()
         for each in modules:
@@ -330,6 +317,12 @@ class Modules:
     def described(self) -> Reply:
         """The modules as MODULE LIST and HELLO show them."""
         return [each.described() for each in self.loaded.values()]
+
+    def described_in(self, resp: int) -> Raw:
+        """The same, encoded once for each protocol version, because most connections begin with HELLO."""
+        if resp not in self._described:
+            self._described[resp] = Raw(encode(self.described(), resp))
+        return self._described[resp]
 
     def auxiliary_data(self, compress: bool) -> list[bytes]:
         """The encoded auxiliary data of all modules that have any."""

@@ -24,7 +24,7 @@ from pyredis_cluster.execution.clients.watches import Watches
 from pyredis_cluster.execution.configuration import follow_configuration
 from pyredis_cluster.execution.debug_settings import DebugSettings
 from pyredis_cluster.execution.declarations.command import FAST, TOUCHES_ARBITRARY_KEYS, Command
-from pyredis_cluster.execution.declarations.versions import commands_as_of
+from pyredis_cluster.execution.declarations.versions import table_as_of
 from pyredis_cluster.execution.memory.eviction import Eviction
 from pyredis_cluster.execution.memory.tally import Share, Tally
 from pyredis_cluster.execution.messages.monitors import Monitors
@@ -123,7 +123,7 @@ NEVER_NS = 2**63 - 1
 def select_commands(commands: Mapping[bytes, Command], config: Config) -> Mapping[bytes, Command]:
     """The commands that exist in the version of `config`, with those of its optional modules."""
     if config.version != DEFAULT:
-        commands = commands_as_of(commands, config.version)
+        commands = table_as_of(commands, config.version)
     return with_modules(commands, () if config.is_sentinel else config.optional_modules, config.version)
 
 

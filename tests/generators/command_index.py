@@ -7,6 +7,8 @@ import inspect
 import subprocess
 import sys
 import textwrap
+from collections import defaultdict
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 from pkgutil import walk_packages
@@ -23,14 +25,25 @@ from pyredis_cluster.version import DEFAULT, has
 ON_REQUEST = ("clients.maintenance", "fault", "sentinel")
 """The modules and packages whose commands an ordinary server does not have."""
 
-HEAD = '''"""Which module declares which commands. Written by `python -m tests.generators.command_index`."""
+INDEX = '''"""Which module declares which commands. Written by `python -m tests.generators.command_index`."""
 
 from typing import Final
 
-MODULES: Final = {
-'''
-TAIL = '''}
-"""Each module with declarations, and the commands of the default version to which it contributes."""
+MODULES: Final = {{
+{default}}}
+"""The commands of the default version to which each module contributes."""
+
+LATER_MODULES: Final = {{
+{later}}}
+"""The commands that each module adds or changes in later versions."""
+
+LATER_COMMANDS: Final = {{
+{added}}}
+"""The commands that later versions add, by the first releases that have them."""
+
+EXTENDING_INFO: Final = (
+{info})
+"""The modules that declare later fields of INFO."""
 '''
 DESCRIPTIONS_HEAD = '''\
 """The reply to COMMAND for the default commands. Written by `python -m tests.generators.command_index`."""
@@ -47,27 +60,39 @@ DESCRIPTIONS_TAIL = '''}
 
 
 def declarations():
-    """Import all handlers, and return the names that each module declares. None may be imported before."""
+    """Import all handlers, and return the parts of the index. None may be imported before."""
     prefix = f"{commands.__name__}."
-    found = {}
+    found = {part: defaultdict(set) for part in ("default", "later", "added", "info")}
 
-    def noting(kind, method, names_of):
+    def noting(kind, method, note):
         original = getattr(kind, method)
 
-        def note(self, *args, **kwargs):
+        def call(self, *args, **kwargs):
             frame = inspect.currentframe()
             while frame.f_code.co_name != "<module>":
                 frame = frame.f_back
-            found.setdefault(frame.f_globals["__name__"].removeprefix(prefix), set()).update(names_of(*args))
+            note(frame.f_globals["__name__"].removeprefix(prefix), *args)
             return original(self, *args, **kwargs)
 
-        return patch.object(kind, method, note)
+        return patch.object(kind, method, call)
+
+    def note_command(module, command):
+        name, is_subcommand, _ = command.name.partition("|")
+        if has(DEFAULT, command.since):
+            found["default"][module].add(name)
+            return
+        found["later"][module].add(name)
+        if not is_subcommand:
+            found["added"][command.since].add(name)
+
+    def note_change(part, module, release, *names):
+        found[part][module].update(name.split()[0].lower() for name in names)
 
     with (
-        noting(Group, "_store", lambda each: [each.name.split("|")[0]] if has(DEFAULT, each.since) else []),
-        noting(Group, "before", lambda until, *names: [name.split()[0].lower() for name in names]),
-        noting(Group, "since", lambda *args: []),
-        noting(InfoAdditions, "_declare", lambda *args: []),
+        noting(Group, "_store", note_command),
+        noting(Group, "before", partial(note_change, "default")),
+        noting(Group, "since", partial(note_change, "later")),
+        noting(InfoAdditions, "_declare", lambda module, *_: found["info"][module]),
     ):
         for module in walk_packages(commands.__path__, prefix):
             if not module.name.removeprefix(prefix).startswith(ON_REQUEST):
@@ -75,13 +100,19 @@ def declarations():
     return found
 
 
+def format_entries(names_by_key):
+    entries = []
+    for key, names in sorted(names_by_key.items()):
+        lines = textwrap.wrap(" ".join(sorted(names)), 99 - len(key), break_on_hyphens=False)
+        entries.append(f'    "{key}": "' + ' "\n    "'.join(lines) + '",\n')
+    return "".join(entries)
+
+
 def index_text():
     """The source of the index."""
-    entries = []
-    for module, names in sorted(declarations().items()):
-        lines = textwrap.wrap(" ".join(sorted(names)), 100 - len(module), break_on_hyphens=False)
-        entries.append(f'    "{module}": "' + ' "\n    "'.join(lines) + '",\n')
-    return HEAD + "".join(entries) + TAIL
+    found = declarations()
+    info = "".join(f'    "{module}",\n' for module in sorted(found.pop("info")))
+    return INDEX.format(info=info, **{part: format_entries(names) for part, names in found.items()})
 
 
 def descriptions_text():

@@ -9,8 +9,12 @@ import pytest
 from pyredis_cluster.commands import index, registry
 from pyredis_cluster.commands.registry import COMMANDS
 from pyredis_cluster.commands.server.command import _described
+from pyredis_cluster.execution.declarations.describe import describe, document
 from pyredis_cluster.execution.declarations.group import Group
+from pyredis_cluster.execution.declarations.versions import commands_as_of, table_as_of, with_additions
 from pyredis_cluster.execution.table import CommandTable
+from pyredis_cluster.module_finder import modules_of
+from pyredis_cluster.version import DEFAULT, RELEASES
 
 NOT_NEEDED_AT_START = ["admin", "cli", "commands.geo", "finders", "modules", "scripting", "sentinel"]
 
@@ -49,8 +53,23 @@ def test_the_reply_to_command_follows_renamed_commands(new_name):
     assert _described(table, 2) == _described(declared, 2) != _described(CommandTable(COMMANDS), 2)
 
 
+def list_groups():
+    return registry.find_declarations([*index.MODULES, *index.LATER_MODULES], Group)
+
+
 def test_the_index_has_every_command_once():
-    assert sorted(name for group in registry.declared(Group) for name in group.commands) == sorted(COMMANDS)
+    assert sorted(name for group in list_groups() for name in group.commands) == sorted(COMMANDS)
+
+
+@pytest.mark.parametrize("of", [each for each in RELEASES if each > DEFAULT], ids=RELEASES.get)
+def test_the_table_of_a_newer_version_has_all_declared_commands(of):
+    of_modules = [each for module in modules_of(of) for each in module.declarations()]
+    groups = list_groups() + [each for each in of_modules if isinstance(each, Group)]
+    declared = commands_as_of(with_additions(COMMANDS, groups, of), of)
+    table = table_as_of(registry.commands_for(of), of)
+    assert {name: (describe(each), document(each)) for name, each in table.items()} == {
+        name: (describe(each), document(each)) for name, each in declared.items()
+    }
 
 
 @pytest.mark.parametrize("order", ["sorted", "reversed"])

@@ -112,7 +112,7 @@ def hello(call: Call, argv: list[bytes]) -> Reply:
         b"id": session.id,
         b"mode": config.mode,
         **role,
-        b"modules": call.server.modules.described(),
+        b"modules": call.server.modules.described_in(version),
     }
 
 

@@ -6,14 +6,16 @@ from collections.abc import Iterator, Sequence, Set
 from functools import cache, partial
 from typing import TYPE_CHECKING
 
+from pyredis_cluster.commands.index import EXTENDING_INFO
 from pyredis_cluster.commands.info.additions import InfoAdditions, Layout, layout_of
 from pyredis_cluster.commands.info.fields import Facts, Section, fields_of, lines_of, newer_than
 from pyredis_cluster.commands.info.sections import SECTIONS, replication
-from pyredis_cluster.commands.registry import declared
+from pyredis_cluster.commands.registry import find_declarations
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.clients.announced_addresses import replication_announced_to
 from pyredis_cluster.execution.declarations.command import LOADING, STALE, Category
 from pyredis_cluster.execution.declarations.group import Group
+from pyredis_cluster.module_finder import modules_of
 from pyredis_cluster.protocol.errors import SYNTAX_ERROR, CommandError
 from pyredis_cluster.protocol.reply import Reply, Verbatim
 from pyredis_cluster.version import Version
@@ -187,4 +189,7 @@ def extended(server: ServerState, sections: list[tuple[str, str]]) -> list[tuple
 
 @cache
 def _layout(of: Version) -> Layout:
-    return layout_of(declared(InfoAdditions, of), of)
+    additions = find_declarations(EXTENDING_INFO, InfoAdditions)
+    for module in modules_of(of):
+        additions += [each for each in module.declarations() if isinstance(each, InfoAdditions)]
+    return layout_of(additions, of)

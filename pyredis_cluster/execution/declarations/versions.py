@@ -15,10 +15,11 @@ from typing import Any
 from pyredis_cluster.execution.call import Call
 from pyredis_cluster.execution.declarations.command import Change, Command, Docs, Handler, HandlerOf
 from pyredis_cluster.execution.declarations.group import Group
+from pyredis_cluster.execution.declarations.lazy import LazyCommands
 from pyredis_cluster.execution.declarations.wrappers import around
 from pyredis_cluster.protocol.errors import CommandError, former_subcommand_syntax
 from pyredis_cluster.protocol.reply import Reply, Status
-from pyredis_cluster.version import Version, first_release, has, version
+from pyredis_cluster.version import DEFAULT, Version, first_release, has, version
 
 _HELP_IS_WRITTEN_SO = version("7.2")
 _SUBCOMMANDS_ARE_COMMANDS = version("7.0")
@@ -26,23 +27,33 @@ _SUBCOMMANDS_ARE_COMMANDS = version("7.0")
 
 _CLUSTER_IS_DISABLED = "ERR This instance has cluster support disabled"
 
-_DERIVED: dict[Version, tuple[Mapping[bytes, Command], dict[bytes, Command]]] = {}
+_DERIVED: dict[Version, tuple[Mapping[bytes, Command], Mapping[bytes, Command]]] = {}
 """The last read-only table of each version, and its result. Deriving it takes half of a server's start."""
+
+
+def table_as_of(commands: Mapping[bytes, Command], of: Version) -> Mapping[bytes, Command]:
+    """Like `commands_as_of`, for a table that has only those later commands which version `of` has.
+
+    A version after the default one then lacks no command, so each can be derived when it is first used.
+    """
+    source, derived = _DERIVED.get(of, (None, {}))
+    if source is commands:
+        return derived
+    if of > DEFAULT:
+        derived = LazyCommands(commands, lambda name: _as_of(commands[name], of))
+    else:
+        derived = commands_as_of(commands, of)
+    if isinstance(commands, MappingProxyType):
+        _DERIVED[of] = commands, derived
+    return derived
 
 
 def commands_as_of(commands: Mapping[bytes, Command], of: Version) -> dict[bytes, Command]:
     """The commands of Redis version `of`. O(commands)."""
-    source, derived = _DERIVED.get(of, (None, {}))
-    if source is not commands:
-        derived = {name: found for name, each in commands.items() if (found := _as_of(each, of)) is not None}
-        if isinstance(commands, MappingProxyType):
-            _DERIVED[of] = commands, derived
-    return dict(derived)
+    return {name: _as_of(each, of) for name, each in commands.items() if has(of, each.since)}
 
 
-def _as_of(command: Command, of: Version) -> Command | None:
-    if not has(of, command.since):
-        return None
+def _as_of(command: Command, of: Version) -> Command:
     found = replace(
         command,
         docs=_docs_as_of(command.docs, of),
@@ -135,12 +146,12 @@ def _with_former_help(handler: HandlerOf[Any], call: Call, argv: list[bytes]) ->
 
 
 def with_additions(
-    commands: Mapping[bytes, Command], groups: Iterable[Group], of: Version
+    commands: Mapping[bytes, Command], groups: Iterable[Group], of: Version, *, only: bytes = b""
 ) -> dict[bytes, Command]:
     """A copy of `commands` with the new commands and changes that `groups` declare for version `of`.
 
-    Older changes are applied first. Raises ValueError if a command is declared twice for that version, or is
-    changed without being declared.
+    Older changes are applied first. With `only`, the declarations of other commands are ignored. Raises
+    ValueError if a command is declared twice for that version, or is changed without being declared.
     """
     table = {name: replace(each, subcommands=dict(each.subcommands)) for name, each in commands.items()}
     added: list[Command] = []
@@ -148,6 +159,9 @@ def with_additions(
     for group in groups:
         added += [each for each in group.added if has(of, each.since)]
         changes += [(name, change) for name, change in group.changes if has(of, change.release)]
+    if only:
+        added = [each for each in added if _top_name(each.name) == only]
+        changes = [(name, change) for name, change in changes if _top_name(name) == only]
     for command in sorted(added, key=lambda each: ("|" in each.name, each.name)):
         siblings, key = _place(table, command.name)
         if key in siblings:
@@ -161,6 +175,10 @@ def with_additions(
             raise ValueError(f"{name} is changed in {change.release}, but not declared")
         siblings[key] = change.applied_to(siblings[key])
     return table
+
+
+def _top_name(name: str) -> bytes:
+    return name.lower().encode().partition(b"|")[0]
 
 
 def _place(table: dict[bytes, Command], name: str) -> tuple[dict[bytes, Command], bytes]:

@@ -20,6 +20,9 @@ class VectorSets(Module):
 
     name = "vectorset"
     since = "8.0.0"
+    command_names = """
+        VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VRANGE@8.4.0 VREM VSETATTR VSIM
+    """
     options = "handle-io-errors|handle-repl-async-load"
     directives: ClassVar[Declarations] = [
         yes_no(

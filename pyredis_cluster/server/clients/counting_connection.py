@@ -24,6 +24,10 @@ class _CountingTransport:
         self._session.net_output_bytes += len(data)
         self.counted.write(data)
 
+    def is_closing(self) -> bool:
+        """Each reply needs this, for which `__getattr__` is too slow."""
+        return self.counted.is_closing()
+
     def __getattr__(self, name: str) -> Any:
         return getattr(self.counted, name)
 

@@ -373,7 +373,10 @@ class FaultyConnection(asyncio.Transport, asyncio.Protocol):
     def close(self) -> None:
         if not self._is_closing:
             self._is_closing = True
-            self._out.put(_End())
+            if self._troubles or not self._out.is_empty:
+                self._out.put(_End())
+            else:
+                self._hand_out(_End())
 
     def abort(self) -> None:
         self._is_closing = True

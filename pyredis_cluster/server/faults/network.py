@@ -202,7 +202,8 @@ class FaultyNetwork(Network, OutputDelays):
     def _tapped(self, factory: ProtocolFactory, peer: tuple[str, int] | None) -> ProtocolFactory:
         def make() -> asyncio.Protocol:
             connection = FaultyConnection(self.loop, factory(), self._random, peer, self._forget)
-            connection.update(self.troubles_of(peer))
+            if self._faults:
+                connection.update(self.troubles_of(peer))
             self._connections[connection] = None
             return connection
 
