@@ -57,7 +57,7 @@ class LuaApi:
         self._table_from: Callable[..., Any] = dict
         self._used_bytes: Callable[[], int] = int
         self._most_bytes = 0
-        self.failure: Exception | None = None
+        self.failure: BaseException | None = None
         """An unexpected exception in the server's Python code during the script, or None.
 
         The script sees a Lua error, and the engine raises the exception again when the script ends.
@@ -107,7 +107,7 @@ class LuaApi:
         """`redis.call`: the reply of a command. Raises ScriptError for an error reply."""
         try:
             reply = self._session.execute_for_script(arguments_of(values))
-        except Exception as failure:
+        except BaseException as failure:  # Lua would turn it into an error reply.
             reply = self._failed(values, failure)
         if type(reply) is int:
             return reply
@@ -125,7 +125,7 @@ class LuaApi:
         """`redis.pcall`: the reply of a command. An error reply is returned as a table."""
         try:
             reply = self._session.execute_for_script(arguments_of(values))
-        except Exception as failure:
+        except BaseException as failure:  # Lua would turn it into an error reply.
             reply = self._failed(values, failure)
         if isinstance(reply, CommandError):
             self._take_room_for(len(reply.message))
@@ -146,8 +146,8 @@ class LuaApi:
         """The error for invalid arguments of `redis.call`: `error` as the emulated version words it."""
         return self._session.server.worded_error(error)
 
-    def _failed(self, values: tuple[Any, ...], failure: Exception) -> CommandError:
-        """The error for a call that has raised `failure`, because of invalid arguments or a bug."""
+    def _failed(self, values: tuple[Any, ...], failure: BaseException) -> CommandError:
+        """The error for a call that has raised `failure`, because of its arguments, a bug or an interrupt."""
         if isinstance(failure, NotAnArgument):
             return self._refused(CommandError(BAD_ARGUMENTS if values else NO_ARGUMENTS))
         self.failure = failure

@@ -77,6 +77,7 @@ class Interpreter:
             max_memory=0,
         )
         self.api = api
+        self._features = api.features()
         self._c_locale = find_locale_switch()
         self.table_from: Callable[..., Any] = runtime.table_from
         parts, self._load_library = self._c_locale.call(self._set_up, extension, constants, limits)
@@ -88,6 +89,7 @@ class Interpreter:
         """The protocol version of the client that gets the replies; see `reply_with`."""
         self._watch = parts[b"watch"]
         self._collect = parts[b"collect"]
+        self._reset = parts[b"reset"]
         parts[b"close"]()
         self._limits = limits
         self.used_now: Callable[[], int] = runtime.get_memory_used
@@ -105,7 +107,7 @@ class Interpreter:
         parts = run_file(
             runtime,
             "sandbox.lua",
-            install(runtime, self._table(self.api.features())),
+            install(runtime, self._table(self._features)),
             self._table(self.api.functions()),
             self._table(constants),
             limits.hook_interval,
@@ -170,6 +172,15 @@ class Interpreter:
             return True
         self.clean_up()
         return size_bytes <= self.room_bytes()
+
+    def reset(self) -> bool:
+        """Forget what scripts have done. Return whether a new interpreter could not be told from this one."""
+        return bool(self._reset())
+
+    @property
+    def has_current_features(self) -> bool:
+        """Whether the server's configuration still gives Lua the features that this interpreter has."""
+        return self._features == self.api.features()
 
     def clean_up(self) -> None:
         """Collect the garbage of scripts. Restore the memory limit and the hook that checks running scripts.

@@ -1,4 +1,4 @@
-"""Runs our own Lua files. Each is compiled only once, since every SCRIPT FLUSH leads to a new interpreter."""
+"""Runs our own Lua files. Each is compiled only once, since each server has its own interpreters."""
 
 from __future__ import annotations
 

@@ -690,8 +690,21 @@ local function close()
   watch()
 end
 
+local MUCH_GARBAGE_KB = 512
+
+-- Undoes all that earlier scripts have left behind, or returns false. Since the shared tables are views, a script can
+-- only have changed the settings of cjson and those of the collector.
+local function reset()
+  if support.has_used_settings then return false end
+  globals.KEYS, globals.ARGV = nil
+  raw_collectgarbage('setpause', 200)
+  raw_collectgarbage('setstepmul', 200)
+  raw_collectgarbage(raw_collectgarbage('count') > MUCH_GARBAGE_KB and 'collect' or 'restart')
+  return true
+end
+
 return {
-  close = close, collect = raw_collectgarbage, compile = compile, run_function = run_function,
+  close = close, collect = raw_collectgarbage, compile = compile, reset = reset, run_function = run_function,
   run_script = run_script, set_client_resp = set_client_resp, watch = watch,
   inside = {
     compile = compile, constants = constants, contents_of = contents_of, env = env, fail = fail, globals = globals,

@@ -26,7 +26,7 @@ _COMPILED_BYTES = 330
 class Scripts:
     """The scripts that one server knows.
 
-    Their interpreter is created with the first script, and again after a flush.
+    Their interpreter is created with the first script. A flush resets it, or if that fails, drops it.
     """
 
     def __init__(self, engine: Engine, tally: Tally) -> None:
@@ -44,6 +44,8 @@ class Scripts:
         self.use: Callable[[bytes], Code | None] = self.known.get
         """Looks up a script by SHA1 to run it; None if unknown. A bound `dict.get` keeps EVALSHA fast."""
         self.interpreter: Interpreter | None = None
+        """None while there has been no script since the start or the last flush."""
+        self._spare: Interpreter | None = None
 
     def load(self, source: bytes) -> Code:
         """Compile a script, unless it is already known. Raises CommandError if the script is invalid."""
@@ -52,11 +54,17 @@ class Scripts:
         if script is None:
             flags, body = self._split(source)
             if self.interpreter is None:
-                self.interpreter = self._engine.new_interpreter("eval.lua")
+                self.interpreter = self._take_interpreter()
             function = self.interpreter.compile(body)
             script = self.known[sha] = Code(sha, source, flags, self.interpreter, function, is_eval=True)
             self._count_memory(source, 1)
         return script
+
+    def _take_interpreter(self) -> Interpreter:
+        spare, self._spare = self._spare, None
+        if spare is not None and spare.has_current_features:
+            return spare
+        return self._engine.new_interpreter("eval.lua")
 
     def _count_memory(self, source: bytes, sign: int) -> None:
         """Add the memory of a script to the server's tally if `sign` is 1, and subtract it if it is -1."""
@@ -74,10 +82,12 @@ class Scripts:
         return self.load(source)
 
     def flush(self) -> None:
-        """Forget all scripts, and the interpreter with everything that scripts have stored in it."""
+        """Forget all scripts, and everything that they have stored in the interpreter."""
         self.known.clear()
         self.cache_memory.set(0)
         self.compiled_memory.set(0)
+        if self.interpreter is not None and self.interpreter.reset():
+            self._spare = self.interpreter
         self.interpreter = None
 
     def find(self, sha: bytes) -> Code:

@@ -368,6 +368,14 @@ def test_a_flush_leaves_nothing_of_earlier_scripts(harness: Harness) -> None:
     assert run(harness, "return cjson.encode_max_depth()") == 1000
 
 
+def test_a_flush_restores_the_collector_and_frees_the_garbage(harness: Harness) -> None:
+    run(harness, "collectgarbage('setpause', 900) collectgarbage('setstepmul', 1) collectgarbage('stop')")
+    run(harness, "return #string.rep('x', 5e6)")
+    harness.run("SCRIPT FLUSH")
+    script = "return {collectgarbage('setpause', 200), collectgarbage('setstepmul', 200), gcinfo() < 1000}"
+    assert run(harness, script) == [200, 200, 1]
+
+
 def test_a_new_interpreter_collects_garbage(harness: Harness) -> None:
     script = "for i = 1, 2000 do local text = string.rep('x', 5000) .. i end return gcinfo() < 2000"
     assert run(harness, script) == 1

@@ -679,6 +679,7 @@ local function new_module()
   -- The functions for settings return them, after they changed those for which there is an argument other than nil.
 
   local function check_count(limit, count)
+    support.has_used_settings = true
     if count > limit then
       bad_argument(limit + 1, 'found too many arguments')
     end
