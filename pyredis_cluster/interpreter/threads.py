@@ -172,6 +172,13 @@ def new_future() -> Future[Any]:
 
 def wait_for(future: Future[Any]) -> None:
     """Block until a future from `new_future` is done. Under gevent, other greenlets run meanwhile."""
+    wait = make_waiter(future)
+    while not future.done():
+        wait(1)
+
+
+def make_waiter(future: Future[Any]) -> Callable[[float], object]:
+    """Return a function that blocks as `wait_for` does, but at most for the given seconds, or for one."""
     if is_patched_by_gevent("threading"):
         gevent = sys.modules["gevent"]
         done = gevent.event.Event()
@@ -181,8 +188,7 @@ def wait_for(future: Future[Any]) -> None:
         done = Flag()
         future.add_done_callback(lambda _: done.set())
     # Without a timeout, gevent would mistake the wait for a deadlock, and Windows would ignore Ctrl-C.
-    while not future.done():
-        done.wait(1)
+    return lambda timeout_s: done.wait(min(timeout_s, 1))
 
 
 def call_in_thread(function: Callable[[], _T], name: str) -> Future[_T]:

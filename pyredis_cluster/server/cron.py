@@ -75,6 +75,10 @@ class Cron:
             self._timer.cancel()
             self._timer = None
 
+    def resume(self) -> None:
+        """After `stop`, run the tasks now, and then as before."""
+        self._tick()
+
     def _tick(self) -> None:
         # The next run is scheduled first, so that a failing task does not stop all later runs.
         self._timer = self._schedule(self._interval_ms, self._tick)

@@ -60,6 +60,8 @@ class Log:
         self.locate: Locate = unmoved
         """Finds the log file and the pid file after their directory has moved."""
         self.system_logger: SystemLogger | None = None
+        self.on_failure: Callable[[BaseException], None] | None = None
+        """Called with each unexpected exception that is logged."""
         self.is_verbose = False
         """Whether messages of level verbose are logged. Callers check it before they build such messages."""
 
@@ -97,6 +99,8 @@ class Log:
 
     def failure(self, message: str, error: BaseException) -> None:
         """Log an unexpected exception with its traceback."""
+        if self.on_failure is not None:
+            self.on_failure(error)
         self._log(WARNING, message)
         if self._level <= WARNING:
             self._emit("".join(traceback.format_exception(error)))

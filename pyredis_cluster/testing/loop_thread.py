@@ -25,7 +25,13 @@ from pyredis_cluster.interpreter.threads import (
     wait_for,
 )
 from pyredis_cluster.server.errors import StartError
-from pyredis_cluster.testing.direct.loop import BorrowableLoop, has_plain_sockets, is_direct_enabled, new_loop
+from pyredis_cluster.testing.direct.loop import (
+    BorrowableLoop,
+    has_plain_sockets,
+    has_room_on_stack,
+    is_direct_enabled,
+    new_loop,
+)
 from pyredis_cluster.testing.forking import guard_forks
 from pyredis_cluster.testing.loops import current_loop, running_loop
 from pyredis_cluster.testing.simulation.loop import VirtualLoop
@@ -35,6 +41,9 @@ _T = TypeVar("_T")
 _ITERATIONS_TO_ANSWER: Final = 3
 """How many event loop iterations a server needs to read a request and write to all affected clients."""
 _EXITING: Final = "Python is exiting, so the servers' thread no longer runs"
+_DEADLOCK: Final = (
+    "a blocking call on the servers' own event loop would deadlock: use `async with` and `await` here"
+)
 _SOCKET_ADVICE: Final = " With pytest-socket, add --allow-hosts=127.0.0.1, or mark the test `enable_socket`."
 
 
@@ -209,12 +218,9 @@ class LoopThread:
         Raises RuntimeError in the thread of the loop, and if the loop does not run.
         """
         __tracebackhide__ = True
-        if self._loop is not None and current_loop() is self._loop:
+        if self.is_current:
             work.close()
-            raise RuntimeError(
-                "a blocking call on the servers' own event loop would deadlock: use `async with` and"
-                " `await` here"
-            )
+            raise RuntimeError(_DEADLOCK)
         future = self._submit(work)
         try:
             wait_for(future)
@@ -264,6 +270,29 @@ class LoopThread:
         self.call_count += 1
         loop = self.open_loop
         return loop.run_inline(function) if loop is not None else None
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the caller runs as the loop: in its thread, or in one that has borrowed it."""
+        return self._loop is not None and current_loop() is self._loop
+
+    def call_now(self, function: Callable[[], _T], *, may_borrow: bool) -> _T:
+        """Like `call`, but even while the loop is reserved, and in the caller's thread if `may_borrow`.
+
+        This is for servers without sockets: see `BorrowableLoop.borrow`. This process must `hold` the loop.
+        """
+        __tracebackhide__ = True
+        loop = self._loop
+        if loop is None or sys.is_finalizing():
+            raise RuntimeError(_EXITING)
+        if current_loop() is loop:
+            raise RuntimeError(_DEADLOCK)
+        if may_borrow and isinstance(loop, BorrowableLoop) and has_room_on_stack():
+            return loop.borrow(function)
+        future: Future[_T] = new_future()
+        loop.call_soon_threadsafe(_call_into, future, function)
+        wait_for(future)
+        return future.result()
 
     def settle(self) -> None:
         """Wait, for at most a second, until the servers have answered the requests in their sockets."""
@@ -324,6 +353,13 @@ class LoopThread:
         self._lock = unpatched("_thread", "allocate_lock")()
         self.reserved_until = None
         self.before_stop = None
+
+
+def _call_into(future: Future[_T], function: Callable[[], _T]) -> None:
+    try:
+        future.set_result(function())
+    except Exception as error:
+        future.set_exception(error)
 
 
 def _start_task(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, _T], future: Future[_T]) -> None:

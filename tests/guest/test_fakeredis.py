@@ -16,7 +16,9 @@ def run(pytester: pytest.Pytester, *options: str) -> pytest.RunResult:
     return pytester.runpytest_subprocess("-q", "-p", "no:asyncio", *options, timeout=120)
 
 
-def test_a_fakeredis_test_suite_passes_with_redis_replace_fakeredis(pytester: pytest.Pytester) -> None:
+@pytest.mark.parametrize("direct", ["yes", "no"])
+def test_a_fakeredis_test_suite_passes_with_redis_replace_fakeredis(pytester, monkeypatch, direct) -> None:
+    monkeypatch.setenv("PYREDIS_CLUSTER_DIRECT", direct)
     pytester.makepyfile(
         conftest="import atexit; from fakeredis import FakeRedis; atexit.register(FakeRedis().ping)",
         settings="""
@@ -80,23 +82,15 @@ def test_the_fakeredis_adapter_is_not_imported_without_redis_replace_fakeredis(
     run(pytester).assert_outcomes(passed=1)
 
 
-def test_an_unused_fake_server_is_stopped_even_if_garbage_collection_is_disabled(
-    pytester: pytest.Pytester,
-) -> None:
-    pytester.makepyfile("""
-        import gc, fakeredis
+def test_the_adapter_starts_its_first_server_while_sockets_are_forbidden(pytester: pytest.Pytester) -> None:
+    pytester.makeconftest("""
+        import socket
 
-        gc.disable()
-        nodes = []
+        class Forbidden(socket.socket):
+            def __init__(self, *_, **__):
+                raise AssertionError("no sockets")
 
-        def test_a_server_is_left_in_a_reference_cycle():
-            server = fakeredis.FakeServer()
-            cycle = [fakeredis.FakeRedis(server=server)]
-            cycle.append(cycle)
-            assert cycle[0].ping()
-            nodes.extend(server._server.nodes)
-
-        def test_the_server_of_the_previous_test_is_stopped():
-            assert not nodes[0].is_up
+        socket.socket = Forbidden
     """)
-    run(pytester, OPTION).assert_outcomes(passed=2)
+    pytester.makepyfile("import fakeredis\ndef test(): assert fakeredis.FakeRedis().incr('k') == 1")
+    run(pytester, OPTION).assert_outcomes(passed=1)

@@ -2,18 +2,34 @@
 
 import asyncio
 import gc
+import hashlib
+import multiprocessing
+import os
+import signal
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import fakeredis
+import psutil
 import pytest
 import redis
 from django.core.cache import cache
 from fakeredis import FakeAsyncRedis, FakeRedis, FakeServer, FakeStrictRedis
 
+from pyredis_cluster import try_faults
+from pyredis_cluster.interpreter.collector import PAUSE
+from pyredis_cluster.keyspace.database import Database
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
+
+
+def wait_until(condition):
+    deadline_s = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < deadline_s
+        time.sleep(0.005)
 
 
 def test_the_django_cache_shares_data_with_a_fake_client():
@@ -78,7 +94,9 @@ def test_the_expiry_clock_does_not_jump_ahead_when_a_patch_of_time_ends():
     for patched_s, latest_s in ((4e9, time.time() + 600), (1000, 1000)):
         with mock.patch("time.time", return_value=patched_s):
             FakeRedis(server=server).ping()
-        assert server._time.data_unix_ns() <= latest_s * 10**9  # which the periodic expiry reads
+        assert (
+            server._backend.server.movable_loop.data_unix_ns() <= latest_s * 10**9
+        )  # which the periodic expiry reads
 
 
 def test_a_client_without_a_version_switches_its_server_to_a_newer_one_and_keeps_the_data():
@@ -179,7 +197,7 @@ def test_fake_server_enforces_requirepass_from_its_config_and_supports_json_comm
     server = FakeServer(config={b"requirepass": b"secret"})
     assert FakeRedis(server=server, password="secret").json().set("k", ".", 1)
     with pytest.raises(redis.AuthenticationError):
-        FakeRedis(server=server).ping()
+        FakeRedis(server=server, retry=None).ping()
 
 
 def test_a_disconnected_server_raises_connection_error_without_retries_and_keeps_its_data():
@@ -215,13 +233,274 @@ def test_fake_valkey_clients_reach_a_valkey_server():
         fakeredis.FakeValkey(connected=False).ping()
 
 
-def test_the_servers_of_discarded_clients_are_stopped_while_the_test_still_runs():
-    async def use():
-        return [FakeRedis().incr("k") + await FakeAsyncRedis().incr("k") for _ in range(30)]
+def test_discarded_clients_pass_their_server_on_without_a_garbage_collection():
+    before = len(EVERYWHERE.groups)
+    with PAUSE:
+        assert [FakeRedis().incr("k") for _ in range(30)] == [1] * 30
+    assert len(EVERYWHERE.groups) <= before + 1
 
-    assert asyncio.run(use()) == [2] * 30
-    assert len(EVERYWHERE.groups) < 40
-    gc.collect()
+
+def test_the_servers_of_discarded_asyncio_clients_are_released_after_a_collection():
+    async def use():
+        for _ in range(30):
+            assert await FakeAsyncRedis().incr("k") == 1
+            gc.collect(1)
+
+    before = len(EVERYWHERE.groups)
+    asyncio.run(use())
+    assert len(EVERYWHERE.groups) <= before + 10
+
+
+def describe_state(client):
+    return (
+        client.info("keyspace"),
+        client.config_get("*"),
+        client.acl_list(),
+        client.script_exists(hashlib.sha1(b"return 1").hexdigest()),
+        client.eval("return cjson.encode(1 / 3)", 0),
+        client.function_list(),
+        client.execute_command("FT._LIST"),
+        client.pubsub_channels(),
+        client.slowlog_len(),
+        len(client.client_list()),
+        client.info("replication")["role"],
+        abs(client.time()[0] - time.time()) < 600,
+    )
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("SET", "k", 1),
+        ("MOVE", "old", 3),
+        ("CONFIG", "SET", "maxmemory", 1),
+        ("CONFIG", "SET", "requirepass", "secret"),
+        ("CONFIG", "SET", "slowlog-log-slower-than", 0),
+        ("ACL", "SETUSER", "default", "-get"),
+        ("EVAL", "return 1", 0),
+        ("EVAL", "cjson.encode_number_precision(2)", 0),
+        ("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"),
+        ("FT.CREATE", "index", "SCHEMA", "f", "TAG"),
+        ("EVAL", "while true do end", 0),
+        ("SUBSCRIBE", "news"),
+        ("BLPOP", "queue", 0),
+        ("CLIENT", "PAUSE", 100_000),
+        ("BGSAVE",),
+        ("SHUTDOWN", "NOSAVE"),
+    ],
+    ids=lambda words: "-".join(map(str, words[:3])),
+)
+def test_a_new_client_finds_nothing_of_an_earlier_one(words):
+    def without_port(state):
+        return [state[0], state[1] | {"port": ""}, *state[2:]]
+
+    expected = describe_state(FakeRedis())
+    with mock.patch("time.time", return_value=1000):
+        client = FakeRedis(single_connection_client=True)
+        client.set("old", 1)
+        client.connection.send_command(*words)
+    del client
+    assert without_port(describe_state(FakeRedis())) == without_port(expected)
+
+
+def test_a_server_that_is_not_used_does_not_start():
+    before = set(EVERYWHERE.groups)
+    clients = [FakeRedis() for _ in range(200)]
+    assert set(EVERYWHERE.groups) <= before
+    assert clients[0].ping()
+
+
+def test_clients_need_no_socket_and_no_open_file():
+    async def count():
+        with mock.patch("socket.socket", side_effect=AssertionError):
+            return await FakeAsyncRedis(version=6).incr("k")
+
+    assert asyncio.run(count()) == 1
+    process = psutil.Process()
+    count_files = process.num_handles if sys.platform == "win32" else process.num_fds
+    before = count_files()
+    with mock.patch("socket.socket", side_effect=AssertionError):
+        clients = [FakeRedis() for _ in range(100)]
+        assert [client.incr("k") for client in clients] == [1] * 100
+    assert count_files() < before + 20
+
+
+def test_an_idle_server_sleeps_and_has_no_expired_key_when_it_wakes():
+    server = FakeServer()
+    client = FakeRedis(server=server)
+    client.set("k", 1, ex=100)
+    wait_until(lambda: server._backend.server.node._is_asleep)
+    with mock.patch("time.time", return_value=time.time() + 101):
+        assert client.dbsize() == 0
+
+
+def test_a_waiting_subscriber_hears_of_an_expiry():
+    client = FakeRedis()
+    listener = client.pubsub(ignore_subscribe_messages=True)
+    listener.subscribe("__keyevent@0__:expired")
+    client.set("k", 1, px=400)
+    assert next(listener.listen())["data"] == b"k"
+
+
+@pytest.mark.parametrize("parser", ["hiredis", "python"])
+def test_a_blocked_client_gets_an_element_from_another_thread_or_times_out(parser):
+    options = {"parser_class": redis._parsers._RESP3Parser} if parser == "python" else {}
+    client = FakeRedis.from_url("redis://host", server=FakeServer(), protocol=3, **options)
+    assert client.blpop("queue", 0.35) is None
+    with ThreadPoolExecutor(1) as thread:
+        waiting = thread.submit(client.blpop, "queue")
+        wait_until(lambda: client.info()["blocked_clients"])
+        client.rpush("queue", "job" * 100_000)
+        assert list(waiting.result(10)) == [b"queue", b"job" * 100_000]
+
+
+@pytest.mark.parametrize("parser", ["hiredis", "python"])
+def test_a_blocked_task_gets_an_element_from_a_thread_and_a_cancelled_one_takes_none(parser):
+    async def block():
+        waiting = asyncio.create_task(client.blpop("queue"))
+        await asyncio.to_thread(wait_until, lambda: other.info()["blocked_clients"])
+        return waiting
+
+    async def check():
+        waiting = await block()
+        waiting.cancel()
+        await asyncio.wait([waiting])
+        assert other.rpush("queue", "kept") == other.delete("queue") == 1
+        waiting = await block()
+        await asyncio.to_thread(other.rpush, "queue", "job" * 100_000)
+        assert list(await waiting) == [b"queue", b"job" * 100_000]
+
+    options = {"parser_class": redis._parsers._AsyncRESP3Parser} if parser == "python" else {}
+    server = FakeServer()
+    other = FakeRedis(server=server)
+    client = FakeAsyncRedis.from_url("redis://host", server=server, protocol=3, **options)
+    asyncio.run(check())
+
+
+def test_a_read_ends_at_its_socket_timeout_or_when_another_thread_disconnects():
+    server = FakeServer()
+    with pytest.raises(redis.TimeoutError):
+        FakeRedis(server=server, socket_timeout=0.05, retry=None).blpop("queue")
+    client = FakeRedis(server=server, socket_timeout=None, retry=None)
+    with ThreadPoolExecutor(1) as thread:
+        waiting = thread.submit(client.blpop, "queue")
+        wait_until(lambda: FakeRedis(server=server).info()["blocked_clients"])
+        client.connection_pool.disconnect()
+        assert isinstance(waiting.exception(10), redis.ConnectionError)
+
+
+def test_a_client_that_the_server_has_closed_reconnects():
+    server = FakeServer()
+    client = FakeRedis(server=server, retry=None)
+    FakeRedis(server=server).client_kill_filter(_id=client.client_id())
+    assert client.incr("k") == 1
+
+
+def test_threads_lose_no_update_and_see_no_half_transaction():
+    def work(_):
+        for _ in range(100):
+            debit, credit = client.pipeline().incr("debit").incr("credit").execute()
+            assert debit == credit
+            client.eval("for _ = 1, 2 do redis.call('INCR', KEYS[1]) end", 1, "sum")
+
+    client = FakeRedis()
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(work, range(4)))
+    assert client.mget("debit", "sum") == [b"400", b"800"]
+
+
+def test_a_long_pipeline_and_a_large_value_arrive_whole():
+    client = FakeRedis()
+    pipeline = client.pipeline(transaction=False).set("large", b"x" * 3_000_000)
+    for _ in range(10_000):
+        pipeline.incr("k")
+    assert pipeline.get("large").execute() == [True, *range(1, 10_001), b"x" * 3_000_000]
+
+
+@pytest.fixture
+def midway(monkeypatch):
+    """A list of functions. The server calls and removes the first one in the middle of each write."""
+    accidents, changed = [], Database.changed
+
+    def change(*arguments):
+        if accidents:
+            accidents.pop(0)()
+        changed(*arguments)
+
+    monkeypatch.setattr(Database, "changed", change)
+    return accidents
+
+
+needs_direct = pytest.mark.skipif(
+    sys.platform == "win32" or os.environ.get("PYREDIS_CLUSTER_DIRECT") == "no",
+    reason="requests run in the servers' thread",
+)
+
+
+@needs_direct
+def test_a_request_runs_in_its_own_thread_and_a_signal_handler_after_it(midway):
+    client, seen = FakeRedis(), []
+    before = signal.signal(signal.SIGTERM, lambda *_: seen.append(client.mget("debit", "credit")))
+    try:
+        midway += [lambda: signal.raise_signal(signal.SIGTERM), lambda: seen.append(threading.get_ident())]
+        client.pipeline().incr("debit").incr("credit").execute()
+    finally:
+        signal.signal(signal.SIGTERM, before)
+    assert seen == [threading.get_ident(), [b"1", b"1"]]
+    with ThreadPoolExecutor(1) as thread:
+        midway.append(lambda: seen.append(threading.get_ident()))
+        thread.submit(client.incr, "k").result()
+        assert seen[-1] == thread.submit(threading.get_ident).result()
+
+
+@needs_direct
+@pytest.mark.parametrize("base", [Exception, BaseException])
+@pytest.mark.parametrize("words", [("INCR", "k"), ("EVAL", "return redis.call('INCR', 'k')", 0)])
+def test_the_exception_of_a_time_limit_reaches_its_thread_and_the_data_is_kept(midway, base, words):
+    class TooLateError(base):
+        pass
+
+    def interrupt():
+        raise TooLateError
+
+    client = FakeRedis()
+    client.set("earlier", 1)
+    midway.append(interrupt)
+    with ThreadPoolExecutor(1) as thread:
+        assert isinstance(thread.submit(client.execute_command, *words).exception(10), TooLateError)
+    assert client.mget("earlier", "k") == [b"1", b"1"]
+    assert client.execute_command(*words) == 2
+
+
+@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
+def test_a_forked_child_shares_the_servers_of_its_parent_and_can_have_its_own():
+    def work():
+        unused.incr("k")
+        single.incr("k")
+        asyncio.run(asynchronous.incr("k"))
+        single.set("own", FakeRedis().incr("k"))
+
+    unused, single, asynchronous = FakeRedis(), FakeRedis(single_connection_client=True), FakeAsyncRedis()
+    asyncio.run(asynchronous.incr("k"))
+    child = multiprocessing.get_context("fork").Process(target=work)
+    child.start()
+    child.join(30)
+    assert child.exitcode == 0
+    assert [unused.get("k"), *single.mget("k", "own")] == [b"1"] * 3
+    assert asyncio.run(asynchronous.get("k")) == b"2"
+
+
+def test_try_faults_restarts_the_server_of_a_client_that_is_already_connected():
+    def visit():
+        client.set("k", 1)
+        assert client.get("k") == b"1"
+
+    client = FakeRedis()
+    client.ping()
+    run_id = client.info()["run_id"]
+    assert try_faults(visit, "restart", "lost_reply").endswith("; 0 failed")
+    assert client.info()["run_id"] != run_id
 
 
 @pytest.mark.parametrize(

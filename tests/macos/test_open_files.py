@@ -19,7 +19,7 @@ FAKEREDIS = """
 import fakeredis
 
 def test_connections():
-    clients = [fakeredis.FakeRedis(host="cache") for _ in range(150)]
+    clients = [fakeredis.FakeRedis() for _ in range(300)]
     assert all(client.ping() for client in clients)
 """
 ONLY_THE_SERVER_FAILS = """
@@ -50,8 +50,8 @@ def test_the_fixtures_raise_the_soft_limit(pytester):
     result.stdout.no_fnmatch_line("*may open only*")
 
 
-def test_the_replacement_for_fakeredis_raises_the_soft_limit(pytester):
-    run_pytest(pytester, "-Sn 256", FAKEREDIS, "--redis-replace-fakeredis").assert_outcomes(passed=1)
+def test_the_replacement_for_fakeredis_needs_no_open_files(pytester):
+    run_pytest(pytester, "-n 256", FAKEREDIS, "--redis-replace-fakeredis").assert_outcomes(passed=1)
 
 
 def test_a_session_without_servers_keeps_its_limit(pytester):

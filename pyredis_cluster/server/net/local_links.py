@@ -40,11 +40,16 @@ class LocalLinks:
         """Listen on one address of `bind`, and serve connections with protocols from `factory`."""
         return LocalAccepting(self._places, (_plain(address), port), factory)
 
-    def connect(self, factory: Factory, host: str, port: int) -> bool:
-        """Connect a protocol from `factory` to a listener. Return False if nothing listens there."""
+    def find(self, host: str, port: int) -> LocalAccepting | None:
+        """Return the listener that a connection to this address would reach, if any."""
         accepting = self._places.get((host, port))
         if accepting is None and (host.startswith("127.") or host == "::1"):
-            accepting = self._places.get(("", port))
+            return self._places.get(("", port))
+        return accepting
+
+    def connect(self, factory: Factory, host: str, port: int) -> bool:
+        """Connect a protocol from `factory` to a listener. Return False if nothing listens there."""
+        accepting = self.find(host, port)
         if accepting is None:
             return False
         near_name = (host, _FIRST_PORT + self._connection_count % _PORT_COUNT)

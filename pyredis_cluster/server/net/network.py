@@ -149,7 +149,7 @@ class Network:
         """
         listener = self.kept_sockets.take((address, port)) or self.open_socket(address, port, backlog)
         accepting = self.accept(listener, factory, failed)
-        return _AcceptingBoth(accepting, self._links.offer(address, port, factory)) if local else accepting
+        return AcceptingBoth(accepting, self._links.offer(address, port, factory)) if local else accepting
 
     async def connect(
         self, factory: ProtocolFactory, host: str, port: int, *, source: str = "", local: bool = False
@@ -270,7 +270,7 @@ def _looked_up(host: str, flags: int) -> str | None:
     return str(found[0][4][0])
 
 
-class _AcceptingBoth(Accepting):
+class AcceptingBoth(Accepting):
     """Accepts connections over a socket, and without sockets from servers of this event loop."""
 
     def __init__(self, accepting: Accepting, local: LocalAccepting) -> None:

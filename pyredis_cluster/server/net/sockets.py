@@ -74,6 +74,7 @@ def tcp_socket(address: str, port: int, backlog: int) -> socket.socket:
         if sys.platform != "win32":
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         _bind_and_listen(listener, found[0][4], backlog)
+        listener.name = (address, port or listener.getsockname()[1])
     except OSError:
         listener.close()
         raise

@@ -6,12 +6,11 @@ import contextlib
 import importlib
 import inspect
 from functools import lru_cache
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Final
 
 import redis
 import redis.asyncio
 
-from pyredis_cluster.testing.clients.direct import AsyncDirectConnection, DirectConnection
 from pyredis_cluster.testing.fakeredis_adapter.connections import (
     FAKEREDIS_OPTIONS,
     AsyncConnection,
@@ -20,12 +19,15 @@ from pyredis_cluster.testing.fakeredis_adapter.connections import (
     pop_server,
 )
 
+_NOTIFICATIONS: Final = "maint_notifications_config"
+
 
 class _Client(Mixin):  # type: ignore[misc]
     """The base of the fake clients: a real client whose pool connects to a `FakeServer`."""
 
     _fake_connection: ClassVar[Any]
     _pool_class: ClassVar[Any]
+    _pool_defaults: ClassVar[dict[str, Any]]
     _real_class: ClassVar[Any]
 
     def __init__(self, *args: Any, single_connection_client: bool = False, **options: Any) -> None:
@@ -34,6 +36,8 @@ class _Client(Mixin):  # type: ignore[misc]
         accepted = _init_parameter_names(self._real_class) | _init_parameter_names(client_class)
         # Like fakeredis, silently drop the options that the real client does not accept.
         options = {name: value for name, value in options.items() if name in accepted}
+        if options.get("connection_pool") is None:
+            options = {**self._pool_defaults, **options}
         super().__init__(*args, **options)
         if options.get("connection_pool") is None:
             if pool_class := fakeredis_options.get("connection_pool_class"):
@@ -49,7 +53,9 @@ class _Client(Mixin):  # type: ignore[misc]
         """Create a client of the `FakeServer` that all clients with this URL's address share."""
         # Do not call `super().from_url`: test suites patch it with this method, so it would recurse forever.
         fakeredis_options = _pop_fakeredis_options(options)
-        pool = fakeredis_options.get("connection_pool_class", cls._pool_class).from_url(url, **options)
+        pool = fakeredis_options.get("connection_pool_class", cls._pool_class).from_url(
+            url, **{**cls._pool_defaults, **options}
+        )
         cls._redirect_pool(pool, fakeredis_options, is_shared=True)
         client = cls(connection_pool=pool, single_connection_client=single_connection_client)
         client.auto_close_connection_pool = True
@@ -92,26 +98,39 @@ def _copy_pool(pool_class: Any, pool: Any, options: dict[str, Any]) -> Any:
     return pool_class(**settings)
 
 
-def _build_classes(library: Any, product: str, blocking: type, asynchronous: type) -> dict[str, type]:
+def _without_notifications(library: Any) -> dict[str, Any]:
+    """Return the option that turns maintenance notifications off, which the servers do not send anyway.
+
+    Their handlers put each pool into a reference cycle, so its server could not be reused until a collection.
+    """
+    notifications = importlib.import_module(f"{library.__name__}.maint_notifications")
+    return {_NOTIFICATIONS: notifications.MaintNotificationsConfig(enabled=False)}
+
+
+def _build_classes(library: Any, product: str) -> dict[str, type]:
     """Build fakeredis's client and connection classes for one client library, and return them by name.
 
     `library` is the package `redis` or `valkey`, and `product` the name of its client class, "Redis" or
-    "Valkey". `blocking` and `asynchronous` are the base classes for the connections. For redis-py, the result
-    has `FakeRedis`, `FakeStrictRedis`, `FakeAsyncRedis`, and their mixins and connection classes.
+    "Valkey". For redis-py, the result has `FakeRedis`, `FakeStrictRedis`, `FakeAsyncRedis`, and their mixins
+    and connection classes.
     """
     classes: dict[str, type] = {}
 
     def define(name: str, *bases: type, **attributes: object) -> type:
         return classes.setdefault(name, type(name, bases, {"__module__": "fakeredis", **attributes}))
 
-    for module, bases, prefixes in (
-        (library, (BlockingConnection, blocking), ("Fake", "FakeStrict")),
-        (library.asyncio, (AsyncConnection, asynchronous), ("FakeAsync",)),
+    for module, base, prefixes in (
+        (library, BlockingConnection, ("Fake", "FakeStrict")),
+        (library.asyncio, AsyncConnection, ("FakeAsync",)),
     ):
-        connection = define(f"{prefixes[0]}{product}Connection", *bases, library=library)
+        connection = define(f"{prefixes[0]}{product}Connection", base, module.Connection, library=library)
         real = getattr(module, product)
-        _init_parameter_names(real)  # Fill the cache before a test can patch `__init__`.
-        attributes = {"_fake_connection": connection, "_pool_class": module.ConnectionPool}
+        accepted = _init_parameter_names(real)  # This fills the cache before a test can patch `__init__`.
+        attributes = {
+            "_fake_connection": connection,
+            "_pool_class": module.ConnectionPool,
+            "_pool_defaults": _without_notifications(library) if _NOTIFICATIONS in accepted else {},
+        }
         mixin = define(f"{prefixes[0]}{product}Mixin", _Client, _real_class=real, **attributes)
         for prefix in prefixes:
             define(prefix + product, mixin, real)
@@ -123,10 +142,10 @@ def client_classes() -> dict[str, type]:
 
     The Valkey classes are included only if valkey-py is installed.
     """
-    classes = _build_classes(redis, "Redis", DirectConnection, AsyncDirectConnection)
+    classes = _build_classes(redis, "Redis")
     classes["FakeConnection"] = classes["FakeRedisConnection"]
     classes["FakeAsyncConnection"] = classes["FakeAsyncRedisConnection"]
     with contextlib.suppress(ModuleNotFoundError):
-        valkey, asynchronous = map(importlib.import_module, ("valkey", "valkey.asyncio"))
-        classes |= _build_classes(valkey, "Valkey", valkey.Connection, asynchronous.Connection)
+        importlib.import_module("valkey.asyncio")
+        classes |= _build_classes(importlib.import_module("valkey"), "Valkey")
     return classes

@@ -1,4 +1,7 @@
-"""Mixins that connect redis-py and valkey-py connections to a `FakeServer`, whatever their address."""
+"""Mixins that connect redis-py and valkey-py connections to a `FakeServer`, whatever their address.
+
+They connect in memory. Only a forked child, and a bug finder that injects faults, need TCP.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +12,9 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
-from pyredis_cluster.testing.clients.direct import DirectConnection, connect_directly
+from pyredis_cluster.testing.fakeredis_adapter.backend import needs_packets
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, get_or_create_server, unsupported
+from pyredis_cluster.testing.fakeredis_adapter.sockets import MemorySocket, MemoryStream, NoFileError
 from pyredis_cluster.testing.loop_thread import SHARED
 
 if TYPE_CHECKING:
@@ -35,7 +39,7 @@ _ITERATIONS_TO_READ: Final = 3
 """How many event loop iterations it takes until data from a socket is in its `StreamReader`."""
 
 _KEPT_ALIVE: Final[WeakKeyDictionary[object, object]] = WeakKeyDictionary()
-"""Each connection's socket, or the generator that closes it, kept alive until the connection is collected.
+"""Each connection's TCP socket, or the generator that closes it, kept until the connection is collected.
 
 Users of fakeredis need not close their clients. A socket that was garbage collected at the same time as its
 connection would give a ResourceWarning.
@@ -92,14 +96,18 @@ class _Connection(Mixin):  # type: ignore[misc]
     once, so this connection waits for the server to catch up.
     """
 
+    _is_in_memory = False
+    """Whether the latest connection was made in memory."""
+
     def __init__(self, **options: Any) -> None:
         self._server = pop_server(options, self.library.__name__)
         self._require_connected = partial(_require_connected, self._server, self.library.ConnectionError)
-        # The server accepts only plain TCP, so drop the options for TLS and Unix sockets.
-        tcp_options = {
+        self._backend = self._server._backend
+        # The server has neither TLS nor a Unix socket.
+        plain_options = {
             name: value for name, value in options.items() if not name.startswith(("ssl_", "path"))
         }
-        super().__init__(**tcp_options | self._server._address)
+        super().__init__(**plain_options)
         self.retry._backoff = _FailFastBackoff(self.retry._backoff, self._require_connected)
 
     def send_command(self, *args: Any, **options: Any) -> Any:
@@ -109,26 +117,39 @@ class _Connection(Mixin):  # type: ignore[misc]
 
     def _let_server_catch_up(self) -> None:
         """For a subscriber, wait until the server has handled all requests that were sent."""
-        if self._is_subscriber:
+        if not self._is_subscriber or self._backend.is_inherited:
+            return
+        if self._is_in_memory:
+            self._backend.catch_up()
+        else:
             SHARED.settle()
+
+    def _connect_in_memory(self) -> MemorySocket | None:
+        """Return a new socket in memory, or None if TCP is needed."""
+        self._require_connected()
+        self._is_in_memory = not (self._backend.is_inherited or needs_packets())
+        return MemorySocket(self._backend) if self._is_in_memory else None
 
 
 class BlockingConnection(_Connection):
     """The connection of a blocking client."""
 
     def _connect(self) -> Any:
-        """Connect to the `FakeServer`, directly if possible, and return the socket."""
-        self._require_connected()
-        direct = connect_directly(self.host, self.port) if isinstance(self, DirectConnection) else None
-        sock = _KEPT_ALIVE[self] = direct or self._server._open_socket(self.socket_connect_timeout)
+        """Connect to the `FakeServer`, and return the socket."""
+        sock: Any = self._connect_in_memory()
+        if sock is None:
+            sock = _KEPT_ALIVE[self] = self._server._open_socket(self.socket_connect_timeout)
         sock.settimeout(self.socket_timeout)
         return sock
 
     def send_packed_command(self, *args: Any, **options: Any) -> None:
         self._require_connected()
+        if self._is_in_memory and self._backend.is_inherited:
+            self.disconnect()
         self._server._forward_patched_time()
         super().send_packed_command(*args, **options)
-        self._let_server_catch_up()
+        if self._is_subscriber:
+            self._let_server_catch_up()
 
     def disconnect(self, *args: Any, **options: Any) -> None:
         super().disconnect(*args, **options)
@@ -144,10 +165,20 @@ class BlockingConnection(_Connection):
 
         For a subscriber, let the server catch up first.
         """
-        if (is_readable := super().can_read(timeout)) or not self._is_subscriber:
+        if (is_readable := self._poll(timeout)) or not self._is_subscriber:
             return is_readable
         self._let_server_catch_up()
-        return super().can_read(0)
+        return self._poll(0)
+
+    def _poll(self, timeout: float) -> Any:
+        sock = self._sock
+        try:
+            return super().can_read(timeout)
+        except NoFileError:  # The parser has nothing left, and wanted to wait for the socket.
+            replies = (sock or self._sock).replies
+        if replies.wait(timeout) and not replies.data:
+            raise self.library.ConnectionError("Connection closed by server.")
+        return bool(replies.data)
 
     def read_response(self, *args: Any, **options: Any) -> Any:
         self._require_readable()
@@ -167,29 +198,33 @@ class AsyncConnection(_Connection):
     """
 
     _stream_loop: asyncio.AbstractEventLoop | None = None
+    _reader: Any
     _writer: Any
 
     async def _connect(self) -> None:
-        """Connect to the `FakeServer`, and have the stream closed when the current loop stops."""
-        self._require_connected()
-        await super()._connect()
+        """Connect to the `FakeServer`. Have a TCP stream closed when the current loop stops."""
+        if (sock := self._connect_in_memory()) is not None:
+            self._reader = self._writer = MemoryStream(sock)
+            return
+        opening = asyncio.streams.open_connection(*self._backend.listen())
+        self._reader, self._writer = await asyncio.tasks.wait_for(opening, self.socket_connect_timeout)
         self._stream_loop = asyncio.events.get_running_loop()
         closer = _KEPT_ALIVE[self] = _close_with_loop(self._writer)
         await anext(closer)
 
     async def connect(self) -> None:
-        self._drop_streams_of_other_loop()
+        self._drop_foreign_streams()
         await super().connect()
 
     async def disconnect(self, *args: Any, **options: Any) -> None:
-        self._drop_streams_of_other_loop()
+        self._drop_foreign_streams()
         await super().disconnect(*args, **options)
         self._let_server_catch_up()
         self._is_subscriber = False
 
     async def send_packed_command(self, *args: Any, **options: Any) -> None:
         self._require_connected()
-        self._drop_streams_of_other_loop()
+        self._drop_foreign_streams()
         self._server._forward_patched_time()
         await super().send_packed_command(*args, **options)
         self._let_server_catch_up()
@@ -204,17 +239,23 @@ class AsyncConnection(_Connection):
             self._require_connected()
         if self._is_subscriber and options.get("timeout") not in (None, math.inf):
             self._let_server_catch_up()
-            for _ in range(_ITERATIONS_TO_READ):
+            for _ in range(1 if self._is_in_memory else _ITERATIONS_TO_READ):
                 await asyncio.tasks.sleep(0)
         return await super().read_response(*args, **options)
 
-    def _drop_streams_of_other_loop(self) -> None:
-        """Forget streams that belong to another event loop, so that the client reconnects."""
-        if self._stream_loop is not asyncio.events.get_running_loop():
+    def _drop_foreign_streams(self) -> None:
+        """Forget streams that belong to another event loop or process, so that the client reconnects."""
+        if self._is_in_memory:
+            is_foreign = self._backend.is_inherited
+        else:
+            is_foreign = self._stream_loop is not asyncio.events.get_running_loop()
+        if is_foreign:
             self._reader = self._writer = None
 
     def __del__(self) -> None:
-        """Do nothing, to suppress redis-py's ResourceWarning. `_close_with_loop` closes the stream."""
+        """Close without redis-py's ResourceWarning. For a TCP stream, `_close_with_loop` does that."""
+        if self._is_in_memory and self._writer is not None:
+            self._writer.close()
 
 
 async def _close_with_loop(writer: asyncio.StreamWriter) -> AsyncIterator[None]:

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from pyredis_cluster.server.errors import StartError
 from pyredis_cluster.testing.fakeredis_adapter.importer import Importer
 from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, Servers
 from pyredis_cluster.testing.fixtures import open_files
@@ -26,7 +27,7 @@ class AdapterHooks:
             )
         try:
             self.servers = FakeServer._servers = Servers(read_fixture_options(config, "redis_server", {}))
-        except ValueError as error:
+        except (ValueError, StartError) as error:
             raise pytest.UsageError(str(error)) from None
         open_files.raise_limit(config)
         importer = Importer()
@@ -34,7 +35,7 @@ class AdapterHooks:
         config.add_cleanup(importer.remove)
         config.add_cleanup(self.servers.close)
 
-    @pytest.fixture(autouse=True)
-    def _fakeredis_servers(self) -> None:
-        """Before each test, stop unused servers. The others keep their data, as in fakeredis."""
-        self.servers.begin_test()
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_setup(self) -> None:
+        """Before each test, release unused servers. The others keep their data, as in fakeredis."""
+        self.servers.release_unused()

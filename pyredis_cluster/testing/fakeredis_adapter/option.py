@@ -41,6 +41,9 @@ def pytest_configure(config: pytest.Config) -> None:
 def _replace_fakeredis(config: pytest.Config, options: object) -> None:
     """Install the adapter if the command-line `options` ask for it, and it is not installed yet."""
     if getattr(options, FAKEREDIS_PLUGIN, False) and not config.pluginmanager.has_plugin(FAKEREDIS_PLUGIN):
-        from pyredis_cluster.testing.fakeredis_adapter.hooks import AdapterHooks
+        from pyredis_cluster.interpreter.collector import PAUSE
+
+        with PAUSE:  # The imports make many objects, and no garbage.
+            from pyredis_cluster.testing.fakeredis_adapter.hooks import AdapterHooks
 
         config.pluginmanager.register(AdapterHooks(config), FAKEREDIS_PLUGIN)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import gc
+import contextlib
 import os
 import shutil
 import socket
@@ -10,13 +10,16 @@ import tempfile
 import threading
 import time
 import weakref
+from collections import deque
 from collections.abc import Mapping
+from functools import lru_cache
 from pathlib import Path
 from types import BuiltinFunctionType
 from typing import Any, ClassVar, Final, NoReturn
 
 from pyredis_cluster.deployment.configuration.directives import with_version
-from pyredis_cluster.testing.fakeredis_adapter.order import FakeredisOrder
+from pyredis_cluster.testing.fakeredis_adapter.backend import Backend, call_as_loop
+from pyredis_cluster.testing.fakeredis_adapter.pool import Product, ServerPool
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.server import Server
 from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
@@ -24,13 +27,6 @@ from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 Version = tuple[int, ...] | float | str | None
 
 _EMULATED: Final = {"redis": NAMES, "valkey": VALKEY_NAMES}
-_DIRECTIVES: Final = {"notify-keyspace-events": "KEA"}
-"""fakeredis sends keyspace events without being asked to."""
-_STARTS_PER_COLLECTION: Final = 24
-"""After this many additional servers, garbage is collected to find those that can be stopped.
-
-A server with a client has about five open files, and macOS allows a process 256.
-"""
 
 
 def unsupported(feature: str) -> str:
@@ -39,61 +35,78 @@ def unsupported(feature: str) -> str:
 
 
 class Servers:
-    """Runs a server behind each `FakeServer`, and stops it after the `FakeServer` is garbage collected.
+    """Keeps a `Backend` for each `FakeServer`, and releases it after the `FakeServer` is freed.
 
-    `options` are the ini options of the `redis_server` fixture.
+    `options` are the ini options of the `redis_server` fixture. Raises the errors of `LoopThread.hold`.
     """
 
     def __init__(self, options: Mapping[str, Any]) -> None:
-        self.options = options
-        self._running: dict[Server, weakref.ref[FakeServer]] = {}
-        self._collection_threshold = _STARTS_PER_COLLECTION
-        self._has_new_servers = False
-        self._process_id = os.getpid()
+        self._modules = options.get("modules", "all")
+        directives = with_version({}, options.get("redis_version"), options.get("valkey_version"))
+        self.configured_versions = {name: str(value) for name, value in directives.items()}
+        """The directive `redis-version` or `valkey-version`, if the ini options set one."""
+        self._begin_process()
+        if hasattr(os, "register_at_fork"):
+            os.register_at_fork(before=self._listen_for_child, after_in_child=self._leave_to_parent)
 
-    def start(self, fake: FakeServer) -> None:
-        """Start the server behind `fake`. If many servers are running, first stop the unused ones.
+    def _begin_process(self) -> None:
+        # The loop needs a pair of sockets, which a test may forbid. It runs until Python exits, because
+        # threads and exit handlers may still use their clients.
+        SHARED.hold()
+        self._is_inherited = False
+        """Whether this is a forked child that has only the servers of its parent so far."""
+        self._pool = ServerPool(self._modules)
+        self._backends: dict[weakref.ref[FakeServer], Backend] = {}
+        self._freed: deque[weakref.ref[FakeServer]] = deque()
 
-        Raises ValueError for invalid directives, and StartError if the server cannot start.
-        """
-        if self._process_id != os.getpid():  # A forked child cannot stop the servers of its parent.
-            self._process_id, self._running = os.getpid(), {}
-        if len(self._running) >= self._collection_threshold:
-            gc.collect()  # Clients are in reference cycles.
-            self.stop_unused()
-            self._collection_threshold = len(self._running) + _STARTS_PER_COLLECTION
-        SHARED.start(fake._server)
-        self._running[fake._server] = weakref.ref(fake)
-        self._has_new_servers = True
+    def _leave_to_parent(self) -> None:
+        self._is_inherited = True
+        for backend in self._backends.values():
+            backend.is_inherited = True
+
+    def add(self, fake: FakeServer, product: Product) -> Backend:
+        """Return a new backend for `fake`."""
+        if self._is_inherited:
+            self._begin_process()
+        self.release_unused()
+        backend = self._backends[weakref.ref(fake, self._freed.append)] = Backend(self._pool, product)
+        return backend
 
     def list_running(self) -> list[Server]:
         """Return the servers that run now."""
-        return list(self._running)
+        return [backend.server for backend in list(self._backends.values()) if backend.server is not None]
 
-    def begin_test(self) -> None:
-        """Before a test, collect recent garbage and stop the servers whose `FakeServer` is gone.
+    def _list_reachable(self) -> list[Backend]:
+        if self._is_inherited:
+            return []
+        return [backend for fake, backend in self._backends.copy().items() if fake() is not None]
 
-        This way, `start` seldom needs a slow, full garbage collection.
-        """
-        if self._has_new_servers:
-            self._has_new_servers = False
-            gc.collect(1)
-        self.stop_unused()
+    def start_all(self) -> None:
+        """Start the servers that have not been used yet."""
+        for backend in self._list_reachable():
+            backend.start()
 
-    def stop_unused(self) -> None:
-        """Stop the servers that no client can reach any more."""
-        for server, fake in self._running.copy().items():
-            if fake() is None and self._running.pop(server, None) is not None:
-                SHARED.stop(server)
+    def _listen_for_child(self) -> None:
+        """Before a fork, open the ports at which the child reaches our servers."""
+        if SHARED.is_current:
+            return
+        for backend in self._list_reachable():
+            with contextlib.suppress(OSError):  # The child gets an error if it uses this server.
+                backend.listen()
+
+    def release_unused(self) -> None:
+        """Stop or reset the servers that no client can reach any more."""
+        if self._freed and not self._is_inherited:
+            call_as_loop(self._release_freed)
+
+    def _release_freed(self) -> None:
+        while self._freed:
+            self._backends.pop(self._freed.popleft()).release()
 
     def close(self) -> None:
-        """At the end of the session, stop all servers that no client refers to.
-
-        The others keep running, because threads and exit handlers may still use their clients.
-        """
+        """At the end of the session, forget the shared servers. Existing clients keep working."""
         FakeServer._servers_map.clear()
-        gc.collect()
-        self.stop_unused()
+        self.release_unused()
 
 
 class FakeServer:
@@ -112,20 +125,15 @@ class FakeServer:
     ) -> None:
         name = _resolve_version(version, server_type)
         self.connected = True
+        self._has_patched_time = False
         self.version = _parse_version(name)
         self.server_type = server_type
-        options: dict[str, Any] = {f"{server_type}_version": name}
-        if server_type == "redis":
-            options["modules"] = self._servers.options.get("modules", "all")
         directives = {_decode(key): _decode(value) for key, value in (config or {}).items()}
         if directives.get("aclfile"):
             directives = self._with_acl_file(directives)
-        self._server = Server(config=_DIRECTIVES | directives, **options)
-        self._server.is_reported = False
-        self._server.hash_order = FakeredisOrder()
-        self._servers.start(self)
-        self._address = {"host": self._server.nodes[0].host, "port": self._server.nodes[0].port}
-        self._time = self._server.surroundings.movable
+        self._backend = self._servers.add(self, Product(server_type, name))
+        if directives:  # Their errors are raised here.
+            self._backend.start_with(directives)
 
     @classmethod
     def get_server(cls, key: str, version: Version = None, server_type: str = "redis") -> FakeServer:
@@ -154,15 +162,18 @@ class FakeServer:
         Call this before each request. The server must not call the patched function itself, because its
         periodic work would use up a mock's values.
         """
-        if self._time is None:
-            return
         function = time.time
-        if isinstance(function, BuiltinFunctionType):  # It is not patched.
-            self._time.patched_ns = None
+        is_patched = not isinstance(function, BuiltinFunctionType)
+        if not (is_patched or self._has_patched_time) or self._backend.is_inherited:
+            return
+        self._has_patched_time = is_patched
+        clock = self._backend.start().movable_loop
+        if not is_patched:
+            clock.patched_ns = None
             return
         patched_us = round(float(function()) * 1e6)
-        self._time.patched_ns = max(patched_us * 1000, 1)
-        self._time.patch = function
+        clock.patched_ns = max(patched_us * 1000, 1)
+        clock.patch = function
 
     def _upgrade(self, name: str) -> None:
         """If the server emulates a version older than `name`, restart it as `name` with the same data.
@@ -171,23 +182,17 @@ class FakeServer:
         """
         with self._map_lock:
             if self.version < _parse_version(name):
-                SHARED.run(self._restart_as(name))
+                self._backend.switch_version(name)
                 self.version = _parse_version(name)
-
-    async def _restart_as(self, name: str) -> None:
-        """Restart the server with its data, so that it emulates the version `name`."""
-        node = self._server.nodes[0]
-        node.kill_keeping_data()
-        node.directives[f"{self.server_type}-version"] = name
-        await node.start()
 
     def _open_socket(self, timeout_s: float | None = None) -> socket.socket:
         """Open a TCP connection to the server without `getaddrinfo`, which tests patch. Raises OSError."""
+        address = self._backend.listen()
         sock = socket.socket()
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.settimeout(timeout_s)
-            sock.connect((self._address["host"], self._address["port"]))
+            sock.connect(address)
         except BaseException:
             sock.close()
             raise
@@ -225,10 +230,16 @@ def _resolve_version(version: Version, server_type: str, default: Version = None
     A major version alone selects its newest release. Without a version, use the ini option, then `default`,
     then the newest of all, because fakeredis offers new commands by default.
     """
+    configured = FakeServer._servers.configured_versions.get(f"{server_type}-version")
+    return _find_release(version or configured or default, server_type)
+
+
+@lru_cache(maxsize=64, typed=True)  # 7 is not 7.0
+def _find_release(version: Version, server_type: str) -> str:
     if (names := _EMULATED.get(server_type)) is None:
         reason = unsupported("types other than 'redis' and 'valkey'")
         raise ValueError(f"Unsupported server type: {server_type}; {reason}")
-    version = version or _configured_version(server_type) or default or names[-1]
+    version = version or names[-1]
     parts = list(map(str, version)) if isinstance(version, tuple) else str(version).split(".")
     wanted = parts[:2]
     for name in reversed(names):
@@ -240,10 +251,3 @@ def _resolve_version(version: Version, server_type: str, default: Version = None
 
 def _decode(value: Any) -> Any:
     return value.decode("utf-8", "surrogateescape") if isinstance(value, bytes) else value
-
-
-def _configured_version(server_type: str) -> str:
-    """Return the version that the ini options set for this type of server; empty if they set none."""
-    options = FakeServer._servers.options
-    directives = with_version({}, options.get("redis_version"), options.get("valkey_version"))
-    return str(directives.get(f"{server_type}-version", ""))

@@ -10,6 +10,7 @@ import pytest
 
 from pyredis_cluster.deployment.data.spill_file import SpillFile
 from pyredis_cluster.finders.inject.checkpoint import Checkpoint
+from pyredis_cluster.testing.fixtures.ini import FAKEREDIS_PLUGIN
 from pyredis_cluster.testing.loop_thread import SHARED
 from pyredis_cluster.testing.servers.interception import EVERYWHERE
 
@@ -32,6 +33,7 @@ class FirstRunData:
 
     def __init__(self, config: pytest.Config, runner: ItemRunner) -> None:
         self._runner = runner
+        self._adapter = config.pluginmanager.get_plugin(FAKEREDIS_PLUGIN)
         self._checkpoints: dict[ServerGroup[Any], dict[Hashable, Checkpoint]] = {}
         """The saved data of each group of servers, by label: a test, a fixture's setup, or "latest"."""
         self._changed_keys: dict[Hashable, dict[ServerGroup[Any], Copies]] = {}
@@ -149,6 +151,8 @@ class FirstRunData:
 
     def _record(self, label: Hashable) -> None:
         """Save the current data of all servers under this label."""
+        if self._adapter is not None:
+            self._adapter.servers.start_all()  # An unused one is empty now, but may not be in a repetition.
         for group, checkpoints in self._checkpoints_by_group().items():
             checkpoints[label] = SHARED.call(Checkpoint, group.deployment)
             SHARED.call(checkpoints[label].spill_large_values, self._spill_file)

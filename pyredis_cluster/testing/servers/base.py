@@ -129,6 +129,8 @@ class ServerGroup(ABC, Generic[_NodeT]):
     that is down for `down_after_ms` is replaced.
     """
 
+    _resources_class = SharedResources
+
     def __init__(
         self, spec: PythonSpec, size: Size, ports: Sequence[int] | None, *, down_after_ms: int = 0
     ) -> None:
@@ -250,7 +252,7 @@ class ServerGroup(ABC, Generic[_NodeT]):
         """Start all servers and wait until they are ready. Raises StartError with the reason."""
         attempts_left = _START_ATTEMPTS if self._ports is None else 1
         while True:
-            self._surroundings = SharedResources(
+            self._surroundings = self._resources_class(
                 running_loop(),
                 seed=self._spec.seed,
                 profile=self._spec.profile,

@@ -49,9 +49,14 @@ class Interception:
         self.unfired_faults: deque[str] = deque(maxlen=_UNFIRED_FAULTS_KEPT)
         """A sentence for each fault of a test that has never fired, for pytest's summary."""
 
+    @property
+    def is_injecting(self) -> bool:
+        """Whether a bug finder is repeating a test with a fault of its own."""
+        return bool(self.interceptors) and any(getattr(each, "point", None) for each in self.interceptors)
+
     def find_test(self) -> str | None:
         """The running test of pytest. None if a bug finder repeats it with a fault of its own."""
-        if any(getattr(interceptor, "point", None) for interceptor in self.interceptors):
+        if self.is_injecting:
             return None
         return os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" (")[0]
 

@@ -95,11 +95,7 @@ class SharedResources:
                 self.random = loop.random
         else:
             self.movable = movable = MovableLoop(loop)
-            self.network = (
-                DirectNetwork(loop, self._crash_servers)
-                if isinstance(loop, BorrowableLoop)
-                else Network(loop)
-            )
+            self.network = self._create_network(loop)
             self._shared_ports.watch(loop)
             self.network.open_socket = self._shared_ports.open_socket
             # Network faults, such as latency, also use the servers' clock.
@@ -126,6 +122,9 @@ class SharedResources:
         self.unfired_faults = UnfiredFaults(EVERYWHERE.unfired_faults.append, EVERYWHERE.find_test)
         self.timeline.listeners.append(self.unfired_faults.note_event)
         self.stall_watch = StallWatch(loop, self.timeline.add_stall)
+
+    def _create_network(self, loop: asyncio.AbstractEventLoop) -> Network:
+        return DirectNetwork(loop, self._crash_servers) if isinstance(loop, BorrowableLoop) else Network(loop)
 
     async def _is_at_rest(self) -> bool:
         """Whether the deployment is at rest, and nothing else depends on its time."""
