@@ -22,6 +22,7 @@ from __future__ import annotations
 
 import struct
 from dataclasses import dataclass
+from functools import lru_cache
 
 MOVE, GETUPVAL, GETGLOBAL, GETTABLE, SETGLOBAL, SETTABLE = 0, 4, 5, 6, 7, 9
 CALL, TAILCALL, CLOSURE = 28, 29, 36
@@ -135,6 +136,10 @@ def keep_callers(chunk: bytes) -> bytes:
 
     Only tail calls of functions that the script defines itself stay.
     """
+    return _patch_cached(chunk) if len(chunk) <= _MOST_CACHED_BYTES else _patch(chunk)
+
+
+def _patch(chunk: bytes) -> bytes:
     main = _Reader(chunk).function()
     functions = [main]
     for function in functions:
@@ -149,6 +154,11 @@ def keep_callers(chunk: bytes) -> bytes:
                 at = instruction.position if chunk[6] else instruction.position + 3
                 patched[at] = patched[at] & 0xC0 | CALL
     return bytes(patched)
+
+
+_MOST_CACHED_BYTES = 1 << 16
+_patch_cached = lru_cache(maxsize=64)(_patch)
+"""Each test of a suite loads the same scripts again, and this takes longer than compiling them."""
 
 
 def _name_set(function: Function, instruction: Instruction) -> bytes | None:
