@@ -261,7 +261,7 @@ def describe_state(client):
         client.function_list(),
         client.execute_command("FT._LIST"),
         client.pubsub_channels(),
-        client.slowlog_len(),
+        [entry for entry in client.slowlog_get() if entry["start_time"] == 1000],
         len(client.client_list()),
         client.info("replication")["role"],
         abs(client.time()[0] - time.time()) < 600,
