@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from pyredis_cluster.admin.address import Address
 from pyredis_cluster.admin.answers import Answers, ask
-from pyredis_cluster.admin.errors import AdminError, ReplyError, UnreachableError
+from pyredis_cluster.admin.errors import AdminError, ReplyError, SilenceError, UnreachableError
 from pyredis_cluster.admin.link import Link
 from pyredis_cluster.admin.refusals import refusal_behind
 from pyredis_cluster.admin.roster import Roster
@@ -175,14 +175,17 @@ class Observer:
         return answers
 
     def _query(self, address: Address) -> Answers:
-        link = self._links.get(address)
-        if link is None:
-            link = self._links[address] = self._dial(address)
+        is_reused = address in self._links
+        if not is_reused:
+            self._links[address] = self._dial(address)
         try:
-            return ask(link, self._refused_commands.setdefault(address, set()))
-        except UnreachableError:
+            return ask(self._links[address], self._refused_commands.setdefault(address, set()))
+        except UnreachableError as error:
             self._links.pop(address).close()
-            raise
+            if not is_reused or isinstance(error, SilenceError):
+                raise
+        # A healthy server also closes connections, as all do when sentinels change their role.
+        return self._query(address)
 
     def _group_around(self, address: Address, answers: Answers) -> tuple[Address, list[Member]]:
         """Find the primary and replicas of the non-cluster server at `address`, using INFO.

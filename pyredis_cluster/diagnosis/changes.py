@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from pyredis_cluster.diagnosis.event_kinds import Fields
-from pyredis_cluster.diagnosis.survey import Facts, Survey
+from pyredis_cluster.diagnosis.survey import Belief, Facts, Survey
 from pyredis_cluster.diagnosis.wording import listed, some_ranges
 from pyredis_cluster.protocol.slot_ranges import runs
 
@@ -76,10 +76,22 @@ def _doubts(pairs: list[tuple[Facts, Facts]], survey: Survey) -> list[Change]:
         (new.address, _DOUBTS[belief.doubt], {"peer": survey.name(belief)})
         for old, new in pairs
         for node_id, belief in new.beliefs.items()
-        if (had := old.beliefs.get(node_id)) and had.doubt != belief.doubt
-        if had.doubt in _DOUBTS and belief.doubt in _DOUBTS
+        if (had := old.beliefs.get(node_id)) and _is_news(had, belief, new, survey)
     ]
     return sorted(found, key=lambda each: each[1] != "suspected")
+
+
+def _is_news(had: Belief, belief: Belief, observer: Facts, survey: Survey) -> bool:
+    """Whether the observer's doubt about a node has changed for a reason that concerns this node."""
+    if had.doubt == belief.doubt or had.doubt not in _DOUBTS or belief.doubt not in _DOUBTS:
+        return False
+    if observer.role != "sentinel":
+        return True
+    if belief.doubt:
+        return had.doubt != "failed"
+    # After a failover or a restart, a sentinel has new records, which begin without a doubt.
+    node = survey.facts_of(belief)
+    return (node is not None and node.is_up) or observer.is_connected_to(belief.node_id)
 
 
 def _roles(pairs: list[tuple[Facts, Facts]], survey: Survey) -> Iterator[Change]:

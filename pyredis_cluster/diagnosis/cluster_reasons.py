@@ -17,8 +17,13 @@ _FORCE = "CLUSTER FAILOVER FORCE on the replica promotes it anyway"
 def cluster_well(outlook: Outlook) -> Reason:
     """The sentence for a cluster in which nothing is wrong."""
     alone = [outlook.name(each) for each in outlook.voters if not outlook.replicas_of(each)]
-    rest = f", but {listed(alone)} {agreeing(len(alone), 'has', 'have')} no replica"
-    rest = rest if alone else ", and every primary has a replica in sync"
+    empty = [each for each in outlook.known if each.role == "primary" and not each.slots]
+    if alone:
+        rest = f", but {listed(alone)} {agreeing(len(alone), 'has', 'have')} no replica"
+    elif all(map(outlook.replicas_of, empty)):
+        rest = ", and every primary has a replica in sync"
+    else:
+        rest = ", and every primary with slots has a replica in sync"
     return Reason("ok", "good", f"All {SLOT_COUNT} slots are served{rest}.")
 
 
@@ -197,6 +202,8 @@ def _refusing(outlook: Outlook) -> Iterator[Reason]:
             own = Outlook(outlook.survey, node)
             if own.voters and not own.has_majority:
                 yield _no_majority(own)
+            elif orphaned := _orphaned_import(outlook, node):
+                yield orphaned
             elif cause := next(_missing_owners(own), None) or next(_unowned(own), None):
                 yield cause._replace(text=f"{node.address} refuses clients. In its view: {cause.text}")
             else:
@@ -207,6 +214,21 @@ def _refusing(outlook: Outlook) -> Iterator[Reason]:
             " after a start or a partition, a primary first waits for news of a failover."
         )
         yield Reason("rejoining", "bad", text)
+
+
+def _orphaned_import(outlook: Outlook, node: Facts) -> Reason | None:
+    """A node ignores news about a slot that it imports, and so misses a failover of the source."""
+    for slot, is_migrating, source_id, _ in node.open_slots:
+        owner = next((each for each in outlook.voters if each.slots >> slot & 1), None)
+        if not is_migrating and owner is not None and owner.node_id not in (source_id, node.node_id):
+            source = outlook.survey.name_of(source_id)
+            text = (
+                f"{node.address} refuses clients: it imports slot {slot} from {source}, and has missed that"
+                f" {outlook.name(owner)} took over."
+            )
+            remedy = f"Send it CLUSTER SETSLOT {slot} NODE {owner.node_id}, and then finish the move."
+            return Reason("orphaned-import", "bad", text, remedy)
+    return None
 
 
 def _open_slots(outlook: Outlook) -> Iterator[Reason]:

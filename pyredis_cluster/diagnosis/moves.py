@@ -42,7 +42,7 @@ class Moves:
         if survey.viewer is None:
             return []
         outlook = Outlook(survey, survey.viewer)
-        owners = {each.node_id: each.slots for each in outlook.voters}
+        owners = {each.node_id: each.slots for each in outlook.voters if each.slots}
         for target, slots in owners.items():
             # A failed node seems to gain slots when the viewer changes to one that has older news.
             is_failed = survey.viewer.beliefs[target].doubt == "failed"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import cached_property
 from typing import Final, NamedTuple
 
 from pyredis_cluster.diagnosis.lag import Lag
@@ -34,7 +35,7 @@ class Outlook:
         self.survey = survey
         self.viewer = viewer
         self.name = survey.name
-        self.known = list(viewer.beliefs.values())
+        self.known = [self._with_own_role(each) for each in viewer.beliefs.values()]
         if not viewer.is_cluster and viewer.role != "sentinel":
             # A server does not know all of its group, so the others speak for themselves.
             rest = [node for node in survey.nodes if node.address not in viewer.beliefs]
@@ -43,6 +44,13 @@ class Outlook:
         self.voters.sort(key=lambda each: (each.slots & -each.slots, each.address))
         self.needed = len(self.voters) // 2 + 1
         self.able_voters = [each for each in self.voters if not self.is_missing(each)]
+
+    def _with_own_role(self, belief: Belief) -> Belief:
+        """A cluster node without slots tells the others of its new primary only with its next ping."""
+        node = self.survey.facts_of(belief) if self.viewer.is_cluster and not belief.slots else None
+        if node is None or not node.is_up or node.itself is None or node.itself.role != "replica":
+            return belief
+        return belief._replace(role="replica", primary_id=node.itself.primary_id)
 
     @property
     def has_majority(self) -> bool:
@@ -78,9 +86,14 @@ class Outlook:
         phrases = {"up": "is cut off", "unreachable": "does not answer"}
         return phrases.get(node.state, f"is {node.state}")
 
+    @cached_property
+    def witnesses(self) -> list[Facts]:
+        """The facts of the able voters."""
+        return [node for each in self.able_voters if (node := self.survey.facts_of(each))]
+
     def doubters(self, belief: Belief) -> int:
         """How many of the able voters suspect a node, or take it for failed."""
-        views = [node.beliefs for each in self.able_voters if (node := self.survey.facts_of(each))]
+        views = [node.beliefs for node in self.witnesses]
         return sum([bool(view[belief.node_id].doubt) for view in views if belief.node_id in view])
 
     def replicas_of(self, primary: Belief) -> list[Belief]:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final, Literal, NamedTuple
 
 from pyredis_cluster.diagnosis.event_kinds import Fields, filled, text_of
-from pyredis_cluster.diagnosis.wording import listed
+from pyredis_cluster.diagnosis.wording import counted, listed
 
 Tone = Literal["", "bad", "warn", "good"]
 
@@ -21,9 +21,9 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
     "cluster_ok": ("serves clients", "good"),
     "became_primary": ("becomes a primary[, epoch {epoch}]", "good"),
     "became_replica": ("becomes a replica of {primary}", ""),
-    "keys_lost": ("loses {key_count} key(s) in a full sync", "bad"),
+    "keys_lost": ("loses {counted_keys} in a full sync", "bad"),
     "key_evicted": ("evicts a key under {policy}, such as {key}", "warn"),
-    "flushed": ("loses {key_count} key(s) to {command} from {client}", "warn"),
+    "flushed": ("loses {counted_keys} to {command} from {client}", "warn"),
     "error_reply": ("refuses {command}: {message}[: {keys}]", "warn"),
     "slots_gained": ("takes over slots {slots}", ""),
     # The channels of sentinels.
@@ -86,6 +86,8 @@ def predicate_of(kind: str, fields: Fields) -> Predicate | None:
     found = _SENTENCES.get(str(fields.get("channel", kind)))
     if found is None:
         return None if kind == "sentinel" else Predicate(text_of(kind, fields), (), "", "")
+    if "key_count" in fields:
+        fields = {**fields, "counted_keys": counted(int(fields["key_count"]), "key")}
     start, peer, end = found[0].partition("{peer}")
     return Predicate(filled(start, fields).rstrip("."), (str(fields["peer"]),) if peer else (), end, found[1])
 

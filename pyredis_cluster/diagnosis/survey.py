@@ -208,7 +208,8 @@ class Survey:
             voters = sum([bool(each.slots) or each.role == "sentinel" for each in heard])
             is_serving = node.is_ok if node.is_cluster else node.role == "primary"
             is_current = node.node_id not in failed and not node.is_loading
-            return is_current, voters, is_serving, shared[node.owners], len(heard), node.epoch
+            news = node.epoch if node.role == "sentinel" else shared[node.owners]
+            return is_current, voters, is_serving, news, len(heard), node.epoch
 
         return max([node for node in self.running if node.beliefs], key=rank, default=None)
 
@@ -227,10 +228,6 @@ class Survey:
             sides.append({first} | {node.address for node in reached if first not in node.cut_from})
             rest = [node for node in rest if node.address not in sides[-1]]
         return sorted(sides, key=len, reverse=True)
-
-    def seen_by(self, viewer: Facts) -> Survey:
-        """The same facts, with the view of another node."""
-        return Survey(self.nodes, viewer, has_managed_failover=self.has_managed_failover)
 
     def at(self, address: str) -> Facts | None:
         """The node at an address."""

@@ -5,9 +5,12 @@ from __future__ import annotations
 import contextlib
 import shutil
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
+
+from tests.support.up import with_page
 
 LIMIT_MS = 30_000
 expect.set_options(timeout=LIMIT_MS)
@@ -27,6 +30,7 @@ class User:
     def __init__(self, page: Page, told: dict[str, Any]) -> None:
         self.page = page
         self.ports = [str(node["port"]) for node in (*told["nodes"], *told.get("sentinels", ()))]
+        self.pill = page.locator("#state")
         self.reason = page.locator("#reason")
         self.story = page.locator("#story")
 
@@ -79,3 +83,19 @@ def visiting(browser: Browser, web: str, told: dict[str, Any], **options: Any) -
             assert complaints == []
         assert f"{web}main.js" in addresses
         assert [address for address in addresses if not address.startswith(web)] == []
+
+
+@contextlib.contextmanager
+def user_of_up(browser: Browser, directory: Path, *options: str) -> Iterator[User]:
+    words = ("up", "--port", "auto", "--cluster-node-timeout", "2000", *options)
+    with with_page(directory, *words) as (_, told), visiting(browser, told["web"], told) as user:
+        yield user
+
+
+@contextlib.contextmanager
+def user_of_status(browser: Browser, directory: Path, servers: list[Any]) -> Iterator[User]:
+    """Open the page of `status`, which is given the address of the first server."""
+    words = ("status", f"127.0.0.1:{servers[0].port}", "--interval", "0.2")
+    nodes = {"nodes": [{"port": server.port} for server in servers]}
+    with with_page(directory, *words) as (_, told), visiting(browser, told["web"], nodes) as user:
+        yield user

@@ -20,7 +20,7 @@ pytest.importorskip("playwright", reason="`bash .ci/page` runs the tests in a br
 
 from playwright.sync_api import expect
 
-from tests.page.driving import User, chromium, visiting
+from tests.page.driving import User, user_of_up, visiting
 from tests.support.cluster_programs import QUICK_TO_FAIL, form, running
 from tests.support.page_client import Tab
 from tests.support.program import connect, wait_until
@@ -73,19 +73,6 @@ OTHER_ORIGIN = """async ([web, tab, order]) => {
 }"""
 
 
-@pytest.fixture(scope="module")
-def browser() -> Iterator[Browser]:
-    with chromium() as started:
-        yield started
-
-
-@contextlib.contextmanager
-def user_of_up(browser: Browser, directory: Path, *options: str) -> Iterator[User]:
-    words = ("up", "--port", "auto", "--cluster-node-timeout", "2000", *options)
-    with with_page(directory, *words) as (_, told), visiting(browser, told["web"], told) as user:
-        yield user
-
-
 def test_a_failover(browser: Browser, tmp_path: Path) -> None:
     with user_of_up(browser, tmp_path) as user:
         a, b, c, d = user.ports[:4]
@@ -134,10 +121,11 @@ def test_a_partition_has_two_views_and_loses_writes(browser: Browser, tmp_path: 
 
         expect(owner).to_have_text(f"D {d}")
         user.select(0)
-        expect(user.reason).to_contain_text(f"{a} is cut off: it reaches 1 of 3 primaries")
-        expect(owner).to_have_text(f"A {a}")
-        user.select(1)
+        expect(user.page.locator("#viewpoint")).to_contain_text(f"{a} reaches 1 of 3 primaries")
+        expect(user.page.locator("#believed-bar div").first).to_have_text(f"A {a}")
         expect(owner).to_have_text(f"D {d}")
+        user.select(1)
+        expect(user.page.locator("#believed-bar")).to_be_hidden()
 
         expect(user.story).to_contain_text(re.compile(r"has lost \d+ acknowledged writes"))
         expect(user.page.locator("#lost")).not_to_have_text("0")
@@ -195,7 +183,7 @@ def test_sentinels_by_keyboard(browser: Browser, tmp_path: Path) -> None:
         for _ in range(2):  # the button for light and dark, and the first node
             keyboard.press("Tab")
         keyboard.press("Enter")
-        expect(user.page.locator("#viewpoint")).to_contain_text(f"As {user.ports[0]} sees it")
+        expect(user.page.locator("#viewpoint")).to_contain_text(f"{user.ports[0]} takes itself for the")
         for _ in range(6):  # the other nodes, and the first button for the selected one
             keyboard.press("Tab")
         expect(user.page.locator("#kill")).to_be_focused()
@@ -253,7 +241,7 @@ def test_ten_tabs_each_have_their_own_view_and_console(browser: Browser, tmp_pat
         process.signal(signal.SIGINT)
         assert process.wait() == 0
         for user in users:
-            expect(user.page.locator("#state")).to_have_text("disconnected")
+            expect(user.pill).to_have_text("disconnected")
 
 
 def test_a_line_that_is_too_long_is_refused_and_the_page_goes_on(browser: Browser, tmp_path: Path) -> None:
@@ -323,4 +311,4 @@ def test_a_real_cluster_is_read_only(browser: Browser, tmp_path: Path) -> None:
             expect(user.page.locator(".node")).to_have_count(6)
             process.signal(signal.SIGINT)
             assert process.wait() == 0
-            expect(user.page.locator("#state")).to_have_text("disconnected")
+            expect(user.pill).to_have_text("disconnected")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import time
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
 
@@ -130,13 +129,8 @@ class BrowserTab:
         if request.get("action") == "add" and state.pace is not None and not state.pace.speed:
             raise RefusalError("Cannot add a node while the clock is stopped. Start the clock first.")
 
-        def announce(title: str, commands: list[str]) -> None:
-            state.timeline.add(time.time(), title, commands=commands)
-            if request["action"] == "reset":
-                state.begin_again()
-
         # Finish the action even if the tab is closed, since half of it would leave the nodes inconsistent.
-        await asyncio.shield(state.actions.run(request, announce))
+        await asyncio.shield(state.act(request))
 
     async def _run_console_line(self, request: Request) -> object:
         """Send a line from the page's console to the requested node, and return the result."""

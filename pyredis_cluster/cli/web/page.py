@@ -48,7 +48,7 @@ async def serve_live_page(watched: WatchedNodes) -> AsyncIterator[str]:
                 tab.draw()
             used_cpu_s = time.thread_time() - start_cpu_s
             interval_s = _FRAME_INTERVAL_S if tabs else _INTERVAL_WITHOUT_TABS_S
-            pause_s = max(used_cpu_s / _MAX_CPU_SHARE, interval_s)
+            pause_s = state.interval_s = max(used_cpu_s / _MAX_CPU_SHARE, interval_s)
             frame_requested.clear()
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(frame_requested.wait(), pause_s)

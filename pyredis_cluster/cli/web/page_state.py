@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.cli.web.actions import Actions
@@ -12,7 +13,7 @@ from pyredis_cluster.cli.web.pace import ClockSpeed
 from pyredis_cluster.cli.web.source import StateCollector
 from pyredis_cluster.cli.web.taps import MessageTaps, NodeMessage
 from pyredis_cluster.cli.web.traffic import Traffic
-from pyredis_cluster.cli.web.watched_nodes import WatchedNodes
+from pyredis_cluster.cli.web.watched_nodes import RefusalError, WatchedNodes
 from pyredis_cluster.deployment.events.timeline import is_routine
 from pyredis_cluster.diagnosis.survey import Survey
 from pyredis_cluster.diagnosis.timeline import Entry, TextTimeline
@@ -38,6 +39,8 @@ class PageState:
         self._node_messages: list[NodeMessage] = []
         self._latest_loss: tuple[Entry, int] | None = None
         """The latest timeline entry about lost writes, and the number of writes that it reports."""
+        self.interval_s = 0.0
+        """The latest pause between two frames, from which a tab can tell when the next one is overdue."""
         self.survey = Survey([])
         self.timeline = TextTimeline()
         self.actions = Actions(watched, self._collector.survey, self.client(_ACTION_LIMIT_S))
@@ -74,14 +77,39 @@ class PageState:
     def frame(self, selected: str) -> Json:
         """Return the JSON for everything that a tab draws, except for the timeline.
 
-        `selected` is the address of the node whose view of the cluster is shown, if there is such a node.
+        `selected` is the address of the node whose own view is added, if there is such a node.
         """
         counts = {name: self.traffic.counts[name] for name in ("acknowledged", "failed", "lost")}
-        return self._frame_builder.frame(self.survey, selected, self.timeline.moves.running) | {
+        local = {member.address for member in self.watched.members()}
+        return self._frame_builder.frame(self.survey, selected, self.timeline.moves.running, local) | {
+            "intervalS": self.interval_s,
             "flights": self._node_messages,
             "traffic": {"isOn": self.traffic.is_on, **counts},
             "speed": self.pace.speed if self.pace is not None else 1,
         }
+
+    async def act(self, fields: Mapping[str, object]) -> None:
+        """Run an action. Its timeline entry says if it is under way or was refused. Raises RefusalError."""
+        entry: Entry | None = None
+        title = ""
+
+        def announce(planned: str, commands: list[str]) -> None:
+            nonlocal entry, title
+            title = planned
+            entry = self.timeline.add(time.time(), f"{title} …", commands=commands)
+            if fields["action"] == "reset":
+                self.begin_again()
+
+        try:
+            await self.actions.run(fields, announce)
+        except RefusalError as error:
+            if entry is None:
+                self.timeline.add(time.time(), f"Refused: {error}", "bad")
+            else:
+                entry.text, entry.tone = f"Refused: {title}. {error}", "bad"
+            raise
+        assert entry is not None
+        entry.text = title
 
     def _on_event(self, event: Event) -> None:
         """Add a node's event to the page's timeline."""
@@ -90,6 +118,15 @@ class PageState:
         self.timeline.note(event.node, event.kind, event.fields, time.time())
         if event.kind == "reset":
             self.begin_again()
+        elif event.fields.get("channel") == "+vote-for-leader":
+            self._note_vote(event)
+
+    def _note_vote(self, event: Event) -> None:
+        """Show a sentinel's vote. Its message begins with the id by which the others know the candidate."""
+        candidate_id, _, _ = str(event.fields["message"]).partition(" ")
+        beliefs = [belief for node in self.survey.nodes for belief in node.beliefs.values()]
+        candidate = next((belief.address for belief in beliefs if belief.run_id == candidate_id), event.node)
+        self._taps.add(NodeMessage(event.node, candidate, "vote"))
 
     def begin_again(self) -> None:
         """Prepare for a reset of the nodes: stop and clear the test traffic, and set the clock speed to 1.

@@ -171,8 +171,34 @@ def move(action: ActionRequest) -> Plan:
     slots = bits_of([(first, last)])
     if target.itself is not None and not slots & ~target.itself.slots:  # The target owns all of them.
         raise RefusalError(f"{target.address} has {slots_text(slots)} already.")
+    sources = _find_sources(action, slots, target)
+    if outside := [node for node in (target, *sources) if not action.is_local(node)]:
+        reshard = (
+            f"pyredis-cluster cluster reshard {target.address} --cluster-to {target.node_id}"
+            f" --cluster-slots {slots.bit_count()}"
+        )
+        raise RefusalError(
+            f"{outside[0].address} runs in another process, so this page can move only one slot, with Step by"
+            f" step. For more, run: {reshard}"
+        )
     step = action.fault("MIGRATE", "SLOT", first, last, "TO", action.port(target))
     return Plan(f"Move {slots_text(slots)} to {target.address}", [step])
+
+
+def _find_sources(action: ActionRequest, slots: int, target: Facts) -> list[Facts]:
+    """Return the other primaries that own some of `slots`. Raises RefusalError unless all of them answer."""
+    survey = action.survey
+    sources = []
+    for belief in survey.viewer.beliefs.values() if survey.viewer is not None else ():
+        node = survey.facts_of(belief)
+        if not belief.slots & slots or node is target:
+            continue
+        if node is None or not node.is_up:
+            raise RefusalError(
+                f"{survey.name(belief)} owns {slots_text(belief.slots & slots)}, but does not answer."
+            )
+        sources.append(node)
+    return sources
 
 
 def remove(action: ActionRequest) -> Plan:

@@ -96,15 +96,15 @@ class StateCollector:
 def _find_member_addresses(nodes: list[Facts]) -> set[str]:
     """Return the addresses of the nodes that belong to the cluster or sentinel group, according to `nodes`.
 
-    A cluster node belongs to the cluster as long as another node lists it. Outside a cluster, or if no node
-    has answered, all of `nodes` count as well.
+    A cluster node belongs to the cluster as long as another node lists it. The last node that answers
+    belongs to it, too. Outside a cluster, or if no node has answered, all of `nodes` count as well.
     """
     all_addresses = {node.address for node in nodes}
     answering = [node for node in nodes if node.beliefs]
-    if not answering:
-        return all_addresses
     # A node may have been reached at another address than the one that it announces.
     address_by_id = {node.node_id: node.address for node in answering}
     peers = [peer for node in answering for peer in node.beliefs.values() if peer is not node.itself]
     listed = {address_by_id.get(peer.node_id, peer.address) for peer in peers if peer.doubt != "lost"}
-    return listed if answering[0].is_cluster else listed | all_addresses
+    if not (answering and answering[0].is_cluster):
+        return listed | all_addresses
+    return listed if len(answering) > 1 else listed | {answering[0].address}

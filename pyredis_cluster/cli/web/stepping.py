@@ -42,6 +42,12 @@ async def plan_next_step(action: ActionRequest, client: NodeClient, login: Crede
     if importing is None:
         words = ("CLUSTER", "SETSLOT", slot, "IMPORTING", source.node_id)
         return Plan(f"Tell {target.address} to import slot {slot}", [Step(target.address, words)])
+    if importing.other_id != source.node_id:  # The target has missed a failover of the source.
+        steps = [
+            Step(target.address, ("CLUSTER", "SETSLOT", slot, how, source.node_id))
+            for how in ("NODE", "IMPORTING")
+        ]
+        return Plan(f"Tell {target.address} that {source.address} now owns slot {slot}", steps)
     if migrating is None:
         words = ("CLUSTER", "SETSLOT", slot, "MIGRATING", target.node_id)
         return Plan(f"Tell {source.address} to migrate slot {slot}", [Step(source.address, words)])

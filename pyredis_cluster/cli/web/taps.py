@@ -69,12 +69,13 @@ class MessageTaps:
         self._others.clear()
         return messages
 
-    def _add(self, message: NodeMessage) -> None:
+    def add(self, message: NodeMessage) -> None:
+        """Record a message."""
         buffer = self._gossip if message.kind == _GOSSIP else self._others
         buffer.append(message)
 
     def _on_bus_message(self, receiver: str, header: Header) -> None:
-        self._add(NodeMessage(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
+        self.add(NodeMessage(header.sender, receiver, _KINDS.get(header.type, _GOSSIP)))
 
     def _on_sentinel_command(
         self, sender: str, sentinel: SentinelDriver, link_id: int, argv: tuple[bytes, ...]
@@ -86,4 +87,4 @@ class MessageTaps:
             # SENTINEL is-master-down-by-addr asks for a vote if it ends with a run id instead of `*`.
             is_vote_request = argv[0].lower() == b"sentinel" and argv[-1] != b"*"
             kind = "request" if is_vote_request else _GOSSIP
-            self._add(NodeMessage(sender, f"{receiver.ip.decode()}:{receiver.port}", kind))
+            self.add(NodeMessage(sender, f"{receiver.ip.decode()}:{receiver.port}", kind))

@@ -69,7 +69,7 @@ async def test_each_side_of_a_partition_has_its_reason() -> None:
             stage, "two-views", "{0} is cut off, and does not know that it was replaced. It refuses clients."
         )
         survey = Survey(map(collect_node_facts, cluster.nodes))
-        assert reasons(survey.seen_by(survey.nodes[0]))[0].text == (
+        assert reasons(Survey(survey.nodes, survey.nodes[0]))[0].text == (
             f"{alone.address} is cut off: it reaches 1 of 3 primaries, and 2 are needed to serve clients."
         )
 

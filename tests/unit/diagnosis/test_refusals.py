@@ -66,10 +66,10 @@ async def test_a_loading_cluster_node_is_not_called_cut_off():
 @virtual_time
 async def test_the_page_gets_each_nodes_refusal_and_version():
     async with SentinelGroup(replicas=1, sentinels=0) as group:
-        assert not FrameBuilder().frame(await take_survey(group.nodes), "", [])["hasSeveralVersions"]
+        assert not FrameBuilder().frame(await take_survey(group.nodes), "", [], ())["hasSeveralVersions"]
         await group.servers[1].restart(redis_version="7.4")
         group.primary.run("CONFIG", "SET", "maxmemory", 1)
-        frame = FrameBuilder().frame(await take_survey(group.nodes), "", [])
+        frame = FrameBuilder().frame(await take_survey(group.nodes), "", [], ())
         assert frame["hasSeveralVersions"]
         assert [(node["refusal"], node["version"]) for node in frame["nodes"]] == [
             ("out of memory", "Redis 7.2"),

@@ -6,6 +6,7 @@
 export class Refusal extends Error {}
 
 const GONE = "The connection to pyredis-cluster is closed.";
+const PATIENCE_MS = 3000;
 
 const relay = new SharedWorker("relay.js", { type: "module" });
 
@@ -23,10 +24,13 @@ let isOpen = false;
 
 /**
  * @param {(frame: Frame) => void} onFrame
+ * @param {() => void} onStale Called when the next frame is overdue.
  * @param {() => void} onClose
  */
-export function listen(onFrame, onClose) {
+export function listen(onFrame, onStale, onClose) {
+  let overdue = 0;
   function disconnect() {
+    clearTimeout(overdue);
     isOpen = false;
     for (const request of waiting.values()) request.reject(new Refusal(GONE));
     onClose();
@@ -35,6 +39,8 @@ export function listen(onFrame, onClose) {
   relay.port.onmessage = ({ data: { frame, id, result, refusal, isClosed } }) => {
     if (frame) {
       isOpen = true;
+      clearTimeout(overdue);
+      overdue = setTimeout(onStale, PATIENCE_MS + 2000 * frame.intervalS);
       onFrame(frame);
     } else if (isClosed) disconnect();
     else if (refusal) waiting.get(id)?.reject(new Refusal(refusal));

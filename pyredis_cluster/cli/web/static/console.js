@@ -1,11 +1,11 @@
-/** The console. On a page that may send no commands, it only finds the slot of a key. */
+/** The console. On a page that may send no commands, it only finds the slot and the node of a key. */
 
 import { ask, refusalOf } from "./connection.js";
 import { find, html, log, redraw, set, write } from "./dom.js";
 import { short } from "./names.js";
 
 /** @import { Route } from "./links.js" */
-/** @import { Frame, Key, Outcome } from "./types.js" */
+/** @import { Frame, Key, Node, Outcome } from "./types.js" */
 
 const MOST_ITEMS = 50;
 const transcript = find("#transcript");
@@ -16,15 +16,18 @@ const target = find("#prompt-node", HTMLSelectElement);
 /** @type {string[]} */
 const history = [];
 let recalled = 0;
+/** @type {Node[]} */
+let latestNodes = [];
 
 /** @param {Frame} frame */
 export function drawConsole({ allowed, nodes, isCluster }) {
+  latestNodes = nodes;
   target.hidden = !allowed.includes("console");
   find("#console").hidden = target.hidden && !isCluster;
   write(find("#console-title"), target.hidden ? "Find a key" : "Console");
   set(line, { placeholder: target.hidden ? "{user:1}:name" : "SET {user:1}:name Ada" });
   const hint = target.hidden
-    ? "Type a key to see its slot."
+    ? "Type a key to see its slot and its node."
     : "Type a command. Its way to the right node appears in the picture.";
   set(transcript, { "data-empty": hint });
   const names = nodes.toSorted((a, b) => a.number - b.number).map(({ name }) => name);
@@ -38,7 +41,9 @@ export function drawConsole({ allowed, nodes, isCluster }) {
 
 /** @param {Key} key */
 function keyLine({ parts: [before, hashed, after], slot }) {
-  return html("div", { class: "quiet" }, before, html("mark", {}, hashed), after, ` is in slot ${slot}`);
+  const owner = latestNodes.find(({ slots }) => slots.some(([first, last]) => first <= slot && slot <= last));
+  const place = ` is in slot ${slot}, ${owner ? `on ${short(owner.name)}` : "which has no owner"}`;
+  return html("div", { class: "quiet" }, before, html("mark", {}, hashed), after, place);
 }
 
 /**

@@ -11,6 +11,9 @@ const MOST_RUNS = 2;
 const speeds = [...find("#clock").querySelectorAll("button")];
 const trafficSwitch = find("#traffic-switch");
 
+/** @type {string | undefined} */
+let lastSelected;
+
 for (const button of speeds) {
   const speed = Number(button.dataset.speed);
   button.addEventListener("click", () => request("speed", { speed }));
@@ -36,6 +39,9 @@ export function drawControls(frame, node) {
   drawFacts(frame, node);
   find("#node-actions").hidden = !node;
   if (node) offerForNode(frame, node, ifAllowed);
+  // In a small window, the buttons are below the picture.
+  if (node && node.name !== lastSelected) find("#node-actions").scrollIntoView({ block: "nearest" });
+  lastSelected = node?.name;
 
   find("#all-nodes").hidden = find("#traffic").hidden = !allowed.length;
   find("#open-partition").hidden = !allowed.includes("partition");
@@ -72,7 +78,7 @@ function drawFacts(frame, node) {
   const facts = Object.entries(
     node
       ? {
-          state: troubleOf(node, frame)?.text,
+          state: troubleOf(node)?.text,
           slots: runs.slice(0, MOST_RUNS).join(", ") + more,
           follows: [short(node.primary), node.lag].filter(Boolean).join(", "),
           keys: node.keys?.toLocaleString("en"),
@@ -90,7 +96,7 @@ function drawFacts(frame, node) {
  * @param {Node} node
  * @param {(order: Order) => Order | false} ifAllowed
  */
-function offerForNode({ isCluster, isOk }, { name, state, role, slots }, ifAllowed) {
+function offerForNode({ isCluster, isOk }, { name, state, role, slots, isLocal }, ifAllowed) {
   /**
    * @param {string} action
    * @param {boolean} fits
@@ -99,12 +105,12 @@ function offerForNode({ isCluster, isOk }, { name, state, role, slots }, ifAllow
   const isUp = state === "up";
   const isCandidate = isUp && isCluster && role === "replica";
   write(find("#kill"), state === "down" ? "Start" : "Kill");
-  offer(find("#kill"), order(state === "down" ? "start" : "kill", state !== "unreachable"));
+  offer(find("#kill"), order(state === "down" ? "start" : "kill", isLocal));
   write(find("#pause"), state === "paused" ? "Resume" : "Pause");
-  offer(find("#pause"), order(isUp ? "pause" : "resume", isUp || state === "paused"));
-  offer(find("#cut"), order("partition", isUp));
+  offer(find("#pause"), order(isUp ? "pause" : "resume", isLocal && state !== "down"));
+  offer(find("#cut"), order("partition", isLocal && isUp));
   offer(find("#failover"), order("failover", isCandidate || (isUp && role === "sentinel")));
   offer(find("#takeover"), order("takeover", isCandidate && !isOk));
   offer(find("#add-replica"), order("add", isUp && role === "primary"));
-  offer(find("#remove"), order("remove", !slots.length));
+  offer(find("#remove"), order("remove", !slots.length && (isLocal || !isUp)));
 }

@@ -58,7 +58,7 @@ find("#move-steps").addEventListener("click", () => {
  * @param {Node | undefined} selected
  */
 export function openPartition({ nodes }, selected) {
-  const boxes = running(nodes).map((node) => {
+  const boxes = running(nodes.filter(({ isLocal }) => isLocal)).map((node) => {
     const box = html("input", {
       type: "checkbox",
       value: node.name,

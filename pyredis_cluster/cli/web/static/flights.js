@@ -30,14 +30,14 @@ export const votesFor = (name) => votes.filter(({ candidate }) => candidate === 
  * @param {Frame} frame
  * @param {Layout} layout
  */
-export function launch({ flights, viewer }, { places, isRoomy }) {
+export function launch({ flights, view }, { places, isRoomy }) {
   votes = votes.filter(({ untilMs }) => untilMs > performance.now());
   for (const [sender, receiver, kind] of flights) {
     if (kind === "vote") votes.push({ candidate: receiver, untilMs: performance.now() + VOTES_SHOWN_MS });
     const [from, to] = [places.get(sender), places.get(receiver)];
-    const isSeen = !document.hidden && (!viewer || viewer === sender || viewer === receiver);
-    if (!from || !to || !isSeen || layer.childElementCount > MOST_IN_FLIGHT) continue;
-    if (kind === "gossip" && calm.matches) continue;
+    if (!from || !to || from === to || document.hidden || layer.childElementCount > MOST_IN_FLIGHT) continue;
+    const isOfOthers = view && view.node !== sender && view.node !== receiver;
+    if (kind === "gossip" && (calm.matches || isOfOthers)) continue;
 
     const message = kind === "gossip" ? svg("circle", { r: 2.5, class: kind }) : strong(kind, isRoomy);
     const opacity = kind === "gossip" ? 0.45 : 1;

@@ -24,32 +24,36 @@ export function drawHeadline(frame) {
   const [first, ...others] = frame.reasons;
   if (!first) return;
   const more = [frame.speed ? "" : "The clock is stopped.", first.remedy, ...others.map(({ text }) => text)];
-  const isWell = frame.isCluster ? frame.isOk : first.level !== "bad";
-  const states = frame.isCluster ? ["cluster down", "cluster ok"] : ["primary in trouble", "primary ok"];
   const text = short(more.filter(Boolean).join(" ")).replaceAll("`", "");
-  say(states[Number(isWell)] ?? "", isWell ? "good" : "bad", short(first.text), first.level, text);
+  say(frame.state.text, frame.state.tone, short(first.text), first.level, text);
+  document.body.classList.remove("outdated");
   write(find("#summary"), summaryOf(frame));
 
-  find("#picture").classList.toggle("own-view", Boolean(frame.viewer));
-  find("#viewpoint").hidden = !frame.viewer;
-  write(find("#viewpoint span"), `As ${short(frame.viewer)} sees it`);
+  find("#viewpoint").hidden = !frame.view;
+  write(find("#viewpoint span"), short(frame.view?.text ?? ""));
   find("#legend-sentinel").hidden = !frame.nodes.some(({ role }) => role === "sentinel");
   if (frame.flights.length) find("#legend-gossip").hidden = false;
   drawProgress(frame);
 }
 
-/** Say that the server has ended. The last picture stays, dimmed. */
+/** Say that frames are overdue. The last picture stays, dimmed, until the next one comes. */
+export function drawStale() {
+  document.body.classList.add("outdated");
+  const more = "This is its last picture. Is its process suspended, as with Ctrl-Z?";
+  say("stale", "warn", "pyredis-cluster has stopped sending news.", "warn", more);
+}
+
+/** Say that the server has ended. The last picture stays, dimmed, and the texts can still be scrolled. */
 export function drawOffline() {
-  document.body.classList.add("offline");
-  find("main").inert = find("#clock").inert = true;
+  document.body.classList.add("outdated");
+  for (const selector of ["#picture", "#controls", "#prompt", "#clock"]) find(selector).inert = true;
   const more = "This is its last picture. Each start prints a new address.";
   say("disconnected", "", "pyredis-cluster has ended, or cannot be reached.", "warn", more);
 }
 
 /** @param {Frame} frame */
-function summaryOf({ nodes, isCluster, epoch, viewer }) {
-  const running = nodes.filter((node) => (node.state === "up" || node.refusal) && !node.side);
-  const present = (viewer ? nodes : running).filter((node) => node.isKnown);
+function summaryOf({ nodes, isCluster, epoch }) {
+  const present = nodes.filter((node) => (node.state === "up" || node.refusal) && !node.side);
   /** @param {string} role */
   const having = (role) => present.filter((node) => node.role === role);
   const keys = having("primary").reduce((sum, node) => sum + (node.keys ?? 0), 0);
@@ -58,8 +62,8 @@ function summaryOf({ nodes, isCluster, epoch, viewer }) {
     counted(having("primary").length, "primary", "primaries"),
     counted(having("replica").length, "replica"),
     sentinels ? counted(sentinels, "sentinel") : "",
-    !viewer && present.length < nodes.length ? `${nodes.length - present.length} missing` : "",
-    viewer ? "" : counted(keys, "key"),
+    present.length < nodes.length ? `${nodes.length - present.length} missing` : "",
+    counted(keys, "key"),
     isCluster || sentinels ? `epoch ${epoch}` : "",
   ];
   return facts.filter(Boolean).join(" · ");

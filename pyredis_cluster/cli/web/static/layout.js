@@ -20,12 +20,12 @@ const SENTINELS = Number.MAX_SAFE_INTEGER;
 const shards = new Map();
 
 /** @param {Frame} frame */
-function learnShards({ nodes, isCluster, viewer }) {
+function learnShards({ nodes, isCluster }) {
   for (const node of nodes) {
     const own = node.role === "sentinel" ? SENTINELS : isCluster ? node.number : 0;
     if (!shards.has(node.name)) shards.set(node.name, own);
   }
-  for (const node of viewer ? [] : nodes) {
+  for (const node of nodes) {
     const shard = shards.get(node.primary);
     if (shard !== undefined) shards.set(node.name, shard);
   }

@@ -6,7 +6,7 @@ import { drawControls } from "./controls.js";
 import { openMove, openPartition } from "./dialogs.js";
 import { find, set } from "./dom.js";
 import { launch, votesFor } from "./flights.js";
-import { drawHeadline, drawOffline } from "./headline.js";
+import { drawHeadline, drawOffline, drawStale } from "./headline.js";
 import { layOut } from "./layout.js";
 import { drawLinks, drawRoute } from "./links.js";
 import { learnHosts } from "./names.js";
@@ -14,6 +14,7 @@ import { drawNodes } from "./nodes.js";
 import { request } from "./orders.js";
 import { drawSlots } from "./slots.js";
 import { drawStory } from "./story.js";
+import { startTheme } from "./theme.js";
 
 /** @import { Route } from "./links.js" */
 /** @import { Frame } from "./types.js" */
@@ -30,7 +31,7 @@ let route;
 const selectedNode = () => latest?.nodes.find(({ name }) => name === selected);
 
 /**
- * Select a node. Selecting it again, or nothing, returns to the whole picture.
+ * Select a node. Selecting it again, or nothing, ends the selection.
  * @param {string} name
  */
 function onSelect(name) {
@@ -60,7 +61,7 @@ function draw(frame) {
   drawNodes(frame, layout, { selected, votesFor, onSelect });
 }
 
-listen(draw, drawOffline);
+listen(draw, drawStale, drawOffline);
 startConsole((taken) => {
   route = { ...taken, untilMs: performance.now() + ROUTE_SHOWN_MS };
 });
@@ -73,10 +74,4 @@ addEventListener("keydown", ({ key }) => {
 });
 find("#open-partition").addEventListener("click", () => latest && openPartition(latest, selectedNode()));
 find("#open-move").addEventListener("click", () => latest && openMove(latest, selectedNode(), route?.slot));
-find("#theme").addEventListener("click", () => {
-  const { style } = document.documentElement;
-  const isDark = style.colorScheme
-    ? style.colorScheme === "dark"
-    : matchMedia("(prefers-color-scheme: dark)").matches;
-  style.colorScheme = isDark ? "light" : "dark";
-});
+startTheme();

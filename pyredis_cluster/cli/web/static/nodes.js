@@ -6,6 +6,7 @@ import { colour, counted, letter, short } from "./names.js";
 /** @import { Layout, Place } from "./layout.js" */
 /** @import { Frame, Node, Tone } from "./types.js" */
 /** @typedef {{text: string, tone: Tone, sign: string}} Trouble */
+/** @typedef {[text: string, look: Tone | "belief"]} Line */
 
 const LINE = 17;
 const HALF_LABEL = 78;
@@ -16,16 +17,13 @@ const layer = find("#nodes", SVGGElement);
 const drawn = new Map();
 
 /**
- * What is wrong with a node. In the view of one node, only its beliefs count.
+ * What is wrong with a node.
  * @param {Node} node
- * @param {Frame} frame
  * @returns {Trouble | null}
  */
-export function troubleOf(node, { viewer }) {
-  if (!node.isKnown) return { text: "unknown", tone: "warn", sign: "?" };
-  const knowsTruth = !viewer || viewer === node.name;
+export function troubleOf(node) {
   const states = { up: node.side ? "cut off" : "", down: "down", paused: "paused", unreachable: "no answer" };
-  const truth = knowsTruth ? node.refusal || states[node.state] : "";
+  const truth = node.refusal || states[node.state];
   const text = [truth, node.doubt].filter(Boolean).join(", ");
   if (node.doubt === "failed" || node.doubt === "lost") return { text, tone: "bad", sign: "!" };
   if (node.doubt) return { text, tone: "warn", sign: "?" };
@@ -65,31 +63,31 @@ function make(node, onSelect) {
  * @param {Node} node
  * @param {Frame} frame
  * @param {number} votes
- * @returns {[string, Tone][]}
+ * @returns {Line[]}
  */
 function linesOf(node, frame, votes) {
-  const trouble = troubleOf(node, frame);
-  const isOwn = !frame.viewer || frame.viewer === node.name;
-  const keys = isOwn && node.keys !== null ? counted(node.keys, "key") : "";
+  const trouble = troubleOf(node);
+  const keys = node.keys !== null ? counted(node.keys, "key") : "";
   const epoch = frame.isCluster && node.role === "primary" ? `epoch ${node.epoch}` : "";
   const isBehind = node.lag && node.lag !== "in sync";
-  const facts = [epoch, keys, isOwn && !isBehind ? node.lag : ""].filter(Boolean).join(" · ");
-  /** @type {[string, Tone][]} */
+  const facts = [epoch, keys, isBehind ? "" : node.lag].filter(Boolean).join(" · ");
+  const difference = frame.view?.differences[node.name];
+  /** @type {Line[]} */
   const lines = [
     [`${short(node.name)} ${node.role}`, ""],
     [frame.hasSeveralVersions ? node.version : "", ""],
-    [facts, ""],
+    frame.view && difference ? [`${short(frame.view.node)} sees: ${difference}`, "belief"] : [facts, ""],
   ];
   if (trouble) lines.push([trouble.text, trouble.tone]);
   else if (votes) lines.push([`got ${counted(votes, "vote")}`, "good"]);
-  else if (isOwn && isBehind) lines.push([node.lag.replace(/ for .*/, ""), "warn"]);
+  else if (isBehind) lines.push([node.lag.replace(/ for .*/, ""), "warn"]);
   return lines.filter(([text]) => text);
 }
 
 /**
  * Put a label on the outer side of its node.
  * @param {SVGElement} label
- * @param {[string, Tone][]} lines
+ * @param {Line[]} lines
  * @param {Place} place
  * @param {number} distance
  * @param {boolean} isRoomy
@@ -126,14 +124,13 @@ export function drawNodes(frame, { places, radius, isRoomy }, { selected, votesF
     if (!node) continue;
     const parts = drawn.get(name) ?? make(node, onSelect);
     drawn.set(name, parts);
-    const trouble = troubleOf(node, frame);
+    const trouble = troubleOf(node);
     const lines = linesOf(node, frame, votesFor(name));
-    const isSilent = node.state !== "up" && !node.refusal;
-    const isAbsent = frame.viewer ? node.doubt === "failed" || !node.isKnown : isSilent;
+    const isAbsent = node.state !== "up" && !node.refusal;
     const description = lines.map(([text]) => text).join(", ");
     write(parts.tip, description);
     set(parts.group, {
-      class: `node ${node.role} ${isAbsent ? "absent" : ""} ${node.side && !frame.viewer ? "cut" : ""}`,
+      class: `node ${node.role} ${isAbsent ? "absent" : ""} ${node.side ? "cut" : ""}`,
       "aria-pressed": name === selected,
       "aria-label": `${letter(node)} ${description}`,
     });

@@ -7,8 +7,9 @@ import { commandLines } from "./story.js";
 
 /** @import { Order } from "./types.js" */
 
+const HINT = "Point at a button to see its command.";
 const panel = find("#command");
-panel.textContent = "Point at a button to see its command.";
+panel.textContent = HINT;
 
 /**
  * @param {HTMLElement} output
@@ -20,16 +21,21 @@ function showRefusal(output, tone, error) {
 }
 
 /**
+ * Show what an order would do. Fails with a `Refusal`.
+ * @param {Order} order
+ * @param {HTMLElement} output
+ */
+async function describe(order, output) {
+  const { title, commands } = await ask("describe", order);
+  set(output, { class: "command" }).replaceChildren(short(title), ...commandLines(commands));
+}
+
+/**
  * Show what an order would do, or why it would be refused.
  * @param {Order} order
  */
-export async function preview(order, output = panel) {
-  try {
-    const { title, commands } = await ask("describe", order);
-    set(output, { class: "command" }).replaceChildren(short(title), ...commandLines(commands));
-  } catch (error) {
-    showRefusal(output, "", error);
-  }
+export function preview(order, output = panel) {
+  describe(order, output).catch((error) => showRefusal(output, "", error));
 }
 
 /**
@@ -80,9 +86,11 @@ export function offer(button, order) {
   if (!offers.has(button)) {
     const present = () => offers.get(button) ?? order;
     for (const event of ["pointerenter", "focus"]) button.addEventListener(event, () => preview(present()));
-    button.addEventListener("click", async () => {
-      // The same button now stands for the next step, with another command.
-      if ((await act(present())) && button.id === "next-step" && !button.hidden) preview(present());
+    button.addEventListener("click", async ({ detail }) => {
+      // By the second click of a double click, the button may stand for the opposite, such as Start.
+      if (detail > 1 || !(await act(present())) || button.id !== "next-step") return;
+      // The same button now stands for the next step, unless that was the last.
+      describe(present(), panel).catch(() => set(panel, { class: "command" }).replaceChildren(HINT));
     });
   }
   const isNew = offers.has(button) && offers.get(button)?.action !== order.action;

@@ -31,7 +31,7 @@ export function drawStory(entries) {
     for (const { number, time, text, tone, commands } of entries) {
       const item = html(
         "li",
-        { class: commands.length ? "action" : tone, "data-number": number },
+        { class: commands.length ? `action ${tone}` : tone, "data-number": number },
         html("time", {}, new Date(time * 1000).toLocaleTimeString("en-GB")),
         html("div", {}, short(text), ...commandLines(commands)),
       );

@@ -1,4 +1,4 @@
-/** The messages of the server. `frame.py`, `show.py`, `visit.py` and `console.py` make them. */
+/** The messages of the server. `frame.py`, `own_view.py`, `page_state.py` and `console.py` make them. */
 
 /**
  * @typedef {[first: number, last: number]} Run
@@ -17,7 +17,7 @@
  * @property {number} epoch
  * @property {Run[]} slots
  * @property {boolean} isDead Whether nobody serves its slots.
- * @property {boolean} isKnown False if the selected node has never heard of it.
+ * @property {boolean} isLocal Whether it runs in the process of the page, which can then stop it.
  * @property {"" | "suspected" | "failed" | "joining" | "lost"} doubt
  * @property {number} wait The part of the timeout for which it has been silent, from 0 to 1.
  * @property {number | null} keys
@@ -34,12 +34,22 @@
  */
 
 /**
+ * @typedef {object} View What the selected node believes.
+ * @property {string} node
+ * @property {string} text
+ * @property {Record<string, string>} differences By name, how it sees other nodes unlike the page.
+ * @property {Record<string, Run[]> | null} slots By name, the slots of each owner; null if it agrees.
+ */
+
+/**
  * @typedef {object} Frame
  * @property {boolean} isCluster
  * @property {boolean} isOk
  * @property {boolean} hasSeveralVersions
  * @property {number} epoch
- * @property {string} viewer The node whose beliefs are shown; empty for the whole picture.
+ * @property {{text: string, tone: Tone}} state The pill.
+ * @property {View | null} view The only part that depends on the selected node.
+ * @property {number} intervalS The time between two frames.
  * @property {Reason[]} reasons
  * @property {Node[]} nodes
  * @property {Transfer[]} transfers
