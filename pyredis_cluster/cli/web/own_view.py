@@ -54,7 +54,7 @@ def _summarise(survey: Survey, node: Facts, *, differs: bool) -> str:
         voters = counted(len(outlook.voters), "primary", "primaries")
         return f"{name} reaches {len(outlook.able_voters)} of {voters}, which is no majority."
     if node.is_cluster:
-        return f"{name} has another view than the rest." if differs else f"{name} has the same view."
+        return f"{name} {'disagrees' if differs else 'agrees'} with the other nodes."
     primary = next((each for each in node.beliefs.values() if each.role == "primary"), None)
     if primary is None:
         return f"{name} knows no primary."
