@@ -240,4 +240,7 @@ def _open_slots(outlook: Outlook) -> Iterator[Reason]:
             text += f": {moved} of {counted(left + moved, 'key')} moved"
         more = len(transfers) - 1
         text += f", and {more} more {agreeing(more, 'is', 'are')} open" if more else ""
-        yield Reason("open-slot", "warn", f"{text}. For keys that {source} does not have, it replies ASK.")
+        open_slots = (outlook.survey.at(source) or Facts(source)).open_slots
+        if any(each.slot == slot and each.is_migrating for each in open_slots):
+            text += f". For keys that {source} does not have, it replies ASK"
+        yield Reason("open-slot", "warn", f"{text}.")

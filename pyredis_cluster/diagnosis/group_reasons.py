@@ -135,7 +135,10 @@ def _progress(outlook: Outlook, primary: Belief, *, is_led: bool) -> Reason:
     name, rules = outlook.name(primary), outlook.viewer.rules
     if is_led or primary.doubt == "failed":
         text = f"{name} has failed. The sentinels elect a leader, which promotes a replica."
-        return Reason("election", "bad", text)
+        pause = (
+            "None leads yet. After an attempt that they gave up, they wait for twice the failover-timeout."
+        )
+        return Reason("election", "bad", text, "" if is_led else pause)
     if doubters := outlook.doubters(primary):
         text = (
             f"{name} is suspected by {doubters} of {len(outlook.voters)} sentinels. It counts as failed once"

@@ -108,8 +108,7 @@ async def the_source_of_a_moving_slot_is_replaced(stage: Stage) -> None:
     text = "{1} refuses clients: it imports slot 7 from {0}, and has missed that {3} took over."
     await expect(stage, "orphaned-import", text)
     assert await stage.call(1, "CLUSTER", "SETSLOT", 7, "NODE", stage.node_id(3)) == "OK"  # the remedy
-    text = "Slot 7 is moving from {0} to {1}. For keys that {0} does not have, it replies ASK."
-    await expect(stage, "open-slot", text)
+    await expect(stage, "open-slot", "Slot 7 is moving from {0} to {1}.")
 
 
 @scenario

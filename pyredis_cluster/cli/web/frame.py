@@ -107,6 +107,7 @@ def _describe_node(outlook: Outlook, name: str, belief: Belief) -> Json:
     survey = outlook.survey
     facts = survey.facts_of(belief) or Facts(name, state="unreachable")
     primary = outlook.viewer.beliefs.get(belief.primary_id)
+    is_serving = facts.is_up and facts.is_ok  # A node that is cut off serves until its timeout.
     lag = survey.lag(belief) if belief.role == "replica" else None
     return {
         "name": name,
@@ -116,7 +117,7 @@ def _describe_node(outlook: Outlook, name: str, belief: Belief) -> Json:
         "primary": survey.name(primary) if primary is not None else belief.primary_id,
         "epoch": belief.epoch,
         "slots": runs(belief.slots),
-        "isDead": bool(belief.slots) and outlook.is_missing(belief),
+        "isDead": bool(belief.slots) and outlook.is_missing(belief) and not is_serving,
         "doubt": belief.doubt,
         "wait": _measure_silence(outlook, belief),
         "keys": facts.keys if facts.beliefs and belief.role != "sentinel" else None,

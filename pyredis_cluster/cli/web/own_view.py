@@ -16,7 +16,8 @@ def describe_view(survey: Survey, node: Facts, shown: Mapping[str, Belief]) -> d
     own = {survey.name(belief): belief for belief in node.beliefs.values()}
     knows_all = bool(own) and (node.is_cluster or node.role == "sentinel")
     differences = {
-        name: _compare(own.get(name), belief, knows_all=knows_all) for name, belief in shown.items()
+        name: _compare(own.get(name), belief, knows_all=knows_all and name != node.address)
+        for name, belief in shown.items()
     }
     owners = {name: belief.slots for name, belief in own.items() if belief.slots}
     has_other_owners = bool(own) and owners != {

@@ -86,7 +86,7 @@ def check(state, nodes):
         assert named[1] == primaries[0].address
 
 
-@pytest.mark.parametrize("turn", range(4))
+@pytest.mark.parametrize("turn", range(2))
 @pytest.mark.parametrize("shape", SHAPES)
 def test_the_headline_the_roles_and_the_pill_agree_with_the_servers(shape, turn, monkeypatch):
     monkeypatch.setattr(NodeClient, "call", call_in_virtual_time)

@@ -56,14 +56,16 @@ function summaryOf({ nodes, isCluster, epoch }) {
   const present = nodes.filter((node) => (node.state === "up" || node.refusal) && !node.side);
   /** @param {string} role */
   const having = (role) => present.filter((node) => node.role === role);
-  const keys = having("primary").reduce((sum, node) => sum + (node.keys ?? 0), 0);
+  const counts = having("primary").map((node) => node.keys ?? 0);
+  // Outside a cluster, two primaries have copies of the same keys.
+  const keys = isCluster ? counts.reduce((sum, count) => sum + count, 0) : Math.max(...counts);
   const sentinels = having("sentinel").length;
   const facts = [
     counted(having("primary").length, "primary", "primaries"),
     counted(having("replica").length, "replica"),
     sentinels ? counted(sentinels, "sentinel") : "",
     present.length < nodes.length ? `${nodes.length - present.length} missing` : "",
-    counted(keys, "key"),
+    counts.length ? counted(keys, "key") : "",
     isCluster || sentinels ? `epoch ${epoch}` : "",
   ];
   return facts.filter(Boolean).join(" · ");
