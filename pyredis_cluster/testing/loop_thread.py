@@ -44,7 +44,13 @@ _EXITING: Final = "Python is exiting, so the servers' thread no longer runs"
 _DEADLOCK: Final = (
     "a blocking call on the servers' own event loop would deadlock: use `async with` and `await` here"
 )
-_SOCKET_ADVICE: Final = " With pytest-socket, add --allow-hosts=127.0.0.1, or mark the test `enable_socket`."
+
+
+def advise_on_sockets(error: Exception) -> str:
+    """Return a sentence to append to a message, if pytest-socket has raised `error`."""
+    if type(error).__module__ != "pytest_socket":
+        return ""
+    return " With pytest-socket, add --allow-hosts=127.0.0.1, or mark the test `enable_socket`."
 
 
 class Startable(Protocol):
@@ -141,9 +147,8 @@ class LoopThread:
                 if self._join_thread is None:
                     self._start_thread(direct=direct)
             except Exception as error:
-                advice = _SOCKET_ADVICE if type(error).__module__ == "pytest_socket" else ""
                 raise StartError(
-                    f"the servers cannot start: {type(error).__name__}: {error}{advice}"
+                    f"the servers cannot start: {type(error).__name__}: {error}{advise_on_sockets(error)}"
                 ) from error
             self._hold_count += 1
 

@@ -94,3 +94,16 @@ def test_the_adapter_starts_its_first_server_while_sockets_are_forbidden(pyteste
     """)
     pytester.makepyfile("import fakeredis\ndef test(): assert fakeredis.FakeRedis().incr('k') == 1")
     run(pytester, OPTION).assert_outcomes(passed=1)
+
+
+def test_a_bug_finder_says_that_it_needs_the_forbidden_socket(pytester):
+    pytester.makepyfile("""
+        from unittest import mock
+        import fakeredis
+
+        def test():
+            with mock.patch("socket.socket", side_effect=AssertionError):
+                fakeredis.FakeRedis().incr("k")
+    """)
+    result = run(pytester, OPTION, "--redis-find-bugs")
+    result.stdout.fnmatch_lines(["*A forked child and a bug finder need a real socket."])

@@ -20,7 +20,7 @@ from typing import Any, ClassVar, Final, NoReturn
 from pyredis_cluster.deployment.configuration.directives import with_version
 from pyredis_cluster.testing.fakeredis_adapter.backend import Backend, call_as_loop
 from pyredis_cluster.testing.fakeredis_adapter.pool import Product, ServerPool
-from pyredis_cluster.testing.loop_thread import SHARED
+from pyredis_cluster.testing.loop_thread import SHARED, advise_on_sockets
 from pyredis_cluster.testing.servers.server import Server
 from pyredis_cluster.version import NAMES, VALKEY_NAMES, with_nearest
 
@@ -188,7 +188,11 @@ class FakeServer:
     def _open_socket(self, timeout_s: float | None = None) -> socket.socket:
         """Open a TCP connection to the server without `getaddrinfo`, which tests patch. Raises OSError."""
         address = self._backend.listen()
-        sock = socket.socket()
+        try:
+            sock = socket.socket()
+        except Exception as error:
+            error.add_note(f"A forked child and a bug finder need a real socket.{advise_on_sockets(error)}")
+            raise
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.settimeout(timeout_s)
