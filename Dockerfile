@@ -1,6 +1,6 @@
 # Six nodes for clients outside the container: docker build -t pyredis-cluster .
 # Publish them to this machine only: docker run --rm --init -p 127.0.0.1:7000-7005:7000-7005 pyredis-cluster
-# See docs/tasks/containers-and-ci.md.
+# See docs/tasks/coming-from-docker-compose.md.
 FROM python:3.13-slim AS build
 COPY pyproject.toml README.md LICENSE /src/
 COPY pyredis_cluster /src/pyredis_cluster

@@ -41,11 +41,11 @@ VARIABLES = {
     ),
     "PYREDIS_CLUSTER_HOME": (
         "`up`, `down`, `logs`, `ps`, `node`, `restore`, `status`",
-        "Holds the files of [detached deployments](up.md#in-the-background).",
+        "Holds the files of [detached deployments](../tasks/running-a-cluster.md#in-the-background).",
     ),
     "PYREDIS_CLUSTER_SERVER_VERSION": (
         "`pyredis-cluster` without a subcommand, `pyredis-sentinel`",
-        "The [version to emulate](../tasks/in-place-of-redis-server.md#choose-the-version), such as `8.6` or"
+        "The [version to emulate](../tasks/any-test-suite.md#choose-the-version), such as `8.6` or"
         " `valkey-9.1`, unless an option or a file names one.",
     ),
     "PYREDIS_CLUSTER_SHARED_PORTS": (
@@ -57,7 +57,7 @@ VARIABLES = {
     "UPSTART_JOB": ("a server with `supervised`", "Says that Upstart has started the server."),
     "XDG_STATE_HOME": (
         "`up`, `run`",
-        "Holds the files of nodes [without `--dir`](up.md#without-a-directory).",
+        "Holds the files of nodes [without `--dir`](../tasks/running-a-cluster.md#without-a-directory).",
     ),
 }
 """Who reads each environment variable, and its meaning. A test compares the names with the source."""
@@ -156,4 +156,4 @@ def _variables() -> Iterator[str]:
     yield "## Environment variables"
     yield table(("variable", "read by", "meaning"), ((f"`{name}`", *row) for name, row in VARIABLES.items()))
     names = ", ".join(f"`REDIS_{field.upper()}`" for field in FIELDS)
-    yield f"`pyredis-cluster run` [sets these](up.md#variables): {names}."
+    yield f"`pyredis-cluster run` [sets these](../tasks/any-test-suite.md#variables): {names}."

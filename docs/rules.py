@@ -14,7 +14,7 @@ from pyredis_cluster.finders.cluster_check.rules import RULES as CHECK_RULES
 from pyredis_cluster.finders.judge.rules import RULES as SEARCH_RULES
 
 _ABOUT = """\
-Every finding of the [bug search and the checks](../tasks/choosing-a-tool.md) names one of these rules.
+Every finding of the [bug search and the checks](../tasks/finding-bugs.md) names one of these rules.
 An error fails the run, and a warning points out a risk. A dismissed failure is the expected result of its
 fault, so the search only counts it. The provider check also uses `cross_slot`, `transaction`,
 `undeclared_key` and `database`.

@@ -34,13 +34,13 @@ DOCS = Path(__file__).parent
 _ABOUT_COMMANDS = """\
 Every command and subcommand of Redis 7.2, and whether it is here, followed by
 [those of newer versions](#newer-than-72). They have all their options, with the replies and the errors of the
-[emulated version](../tasks/choosing-a-version.md). Two commands that open-source servers lack exist only if a
+[emulated version](../tasks/versions.md). Two commands that open-source servers lack exist only if a
 directive enables them: [`FAULT`](faults.md) and
-[`CLIENT MAINT_NOTIFICATIONS`](maintenance-notifications.md)."""
+[`CLIENT MAINT_NOTIFICATIONS`](../tasks/maintenance-notifications.md)."""
 _ABOUT_MODULES = "The directive `modules` turns these on. As Redis 8, all are on by default."
 _ABOUT_DIRECTIVES = """\
 Every directive of redis.conf 7.2 may be in the file and on the command line, and `CONFIG GET` shows it.
-Other versions accept [only their own directives](compatibility.md#configuration). A directive
+Other versions accept [only their own directives](../tasks/versions.md#configuration). A directive
 
 * **acts** as in Redis, or
 * is **kept**: accepted, shown and rewritten, without any effect, or
@@ -215,7 +215,7 @@ def configuration() -> str:
             pages += [f"## {title}", _directives(rows)]
     pages += [
         "## Newer than 7.2",
-        "These exist from the given [version](../tasks/choosing-a-version.md) on, with its defaults."
+        "These exist from the given [version](../tasks/versions.md) on, with its defaults."
         " Other versions refuse them. Modules add [further directives](#of-optional-modules).",
         table(("directive", "Redis", "Valkey", "set", "here", "meaning"), newer),
         "## Of optional modules",

@@ -279,7 +279,7 @@ FAULT_AT: Final = Option(
 FAULT_KINDS: Final = Option(
     "fault-kinds",
     Group.FAULTS,
-    "Kinds of faults to inject, such as restart, outage or expiry; docs/reference/fault-runs.md describes"
+    "Kinds of faults to inject, such as restart, outage or expiry; docs/tasks/faults-at-every-request.md describes"
     " them. Pass `all` to select every kind. With --faults, the default is lost_request, lost_reply,"
     " lost_write, kill, failover, reshard and stale_read. With --find-bugs, it is all kinds except"
     " lost_write and stale_read.",

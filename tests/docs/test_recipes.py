@@ -28,7 +28,7 @@ DOCUMENTS = (
     "docs/index.md",
     "docs/getting-started.md",
     "docs/tasks/a-working-day.md",
-    "docs/tasks/choosing-a-version.md",
+    "docs/tasks/versions.md",
     "docs/tasks/connecting.md",
     "docs/tasks/failovers.md",
     "docs/tasks/faults.md",
@@ -41,12 +41,7 @@ DOCUMENTS = (
     "docs/tasks/starting-with-data.md",
     "docs/tasks/time.md",
     "docs/tasks/tokens.md",
-    "docs/reference/search.md",
-    "docs/reference/vector-sets.md",
-    "docs/reference/json.md",
-    "docs/reference/probabilistic-types.md",
-    "docs/reference/time-series.md",
-    "docs/reference/valkey.md",
+    "docs/reference/modules.md",
 )
 # A code block can begin with a comment that names its file. Code blocks with tests do not need one.
 _FILE = re.compile(r"# (\S+\.py)\n")

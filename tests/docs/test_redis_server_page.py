@@ -14,7 +14,7 @@ from tests.support.program import LIMIT_S
 
 pytestmark = [pytest.mark.level(3), pytest.mark.skipif(os.name != "posix", reason="needs links and a shell")]
 
-PAGE = Path(__file__).parents[2] / "docs/tasks/in-place-of-redis-server.md"
+PAGE = Path(__file__).parents[2] / "docs/tasks/any-test-suite.md"
 
 
 def block_with(text):

@@ -78,7 +78,7 @@ print(next(generator).run("INCR", "starts"))
 
 @pytest.mark.skipif(sys.version_info < (3, 12) or sys.platform == "win32", reason="no fork warns")
 def test_the_filter_of_the_manual_hides_the_warning_of_a_fork(pytester):
-    manual = (ROOT / "docs/reference/test-process.md").read_text(encoding="utf-8")
+    manual = (ROOT / "docs/tasks/your-test-process.md").read_text(encoding="utf-8")
     (ini,) = re.findall(r"```ini\n([^`]*multi-threaded[^`]*)```", manual)
     pytester.makepyfile(FORKING_TEST)
     assert "multi-threaded" in pytester.runpytest_subprocess().stdout.str()

@@ -62,7 +62,7 @@ _WRITES = """
     FCALL renew 1 {key} {ttl}
 """
 # HPERSIST only removes long TTLs: with a short one, Redis loses the field when it loads the AOF. We keep it,
-# as `docs/reference/differences-in-detail.md` says.
+# as `docs/differences.md` says.
 _OF_FIELDS = """
     HPEXPIRE {hash} {ttl} FIELDS 1 {member}
     HSETEX {hash} PX {ttl} FIELDS 1 {member} {text}
