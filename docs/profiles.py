@@ -11,7 +11,7 @@ from pyredis_cluster.deployment.profiles.loading import list_built_in_profiles, 
 from pyredis_cluster.deployment.profiles.profile import FAILOVERS, SHAPES, Rule
 from pyredis_cluster.execution.tokens.formats import PROVIDERS
 
-PAGE = "reference/profiles.md"
+PAGE = "tasks/hosted-redis.md"
 
 
 def profiles_page() -> str:
