@@ -21,7 +21,6 @@ import click
 from benchmarks.contenders import real_named
 from benchmarks.report import machine
 from benchmarks.side_by_side import runs_option
-from benchmarks.suite.chart import bar_chart
 from benchmarks.suite.environments import Environment
 from tests.support.cluster_programs import form
 from tests.support.servers import start_server
@@ -90,7 +89,6 @@ def _pytest_options(alternative: str) -> str:
 @click.option(
     "--compile/--no-compile", "compiled", default=True, help="Install bytecode like pip, or none like uv."
 )
-@click.option("--chart", type=click.Path(dir_okay=False, path_type=Path), help="Write an SVG file, too.")
 @click.option(
     "--against",
     type=click.Path(exists=True, file_okay=False, resolve_path=True),
@@ -102,7 +100,6 @@ def main(
     on: tuple[str, ...],
     chosen: tuple[str, ...],
     compiled: bool,
-    chart: Path | None,
     against: str | None,
 ) -> None:
     """Print how long tests take on our fixtures, on fakeredis, and on real servers."""
@@ -146,8 +143,6 @@ def main(
         for suite, row in medians.items():
             cells = (f"{seconds:.2f} ({seconds / row['fakeredis']:.2f})" for seconds in row.values())
             click.echo(f"| {suite} | {' | '.join(cells)} |")
-        if chart is not None and turn == _TURNS[0]:
-            chart.write_text(bar_chart(medians), encoding="utf-8")
 
 
 if __name__ == "__main__":
