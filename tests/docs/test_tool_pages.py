@@ -56,4 +56,4 @@ def test_the_race_for_the_host_is_found_only_with_two_players(pytester, second_p
     for name, code in re.findall(r"```python\n# (\w*rooms.py)\n(.*?)```", text, re.DOTALL):
         (pytester.path / name).write_text(code.replace("bob", second_player), "utf-8")
     result = pytester.runpytest_subprocess("-q", "-p", "no:asyncio", *RACES)
-    result.stdout.fnmatch_lines([f"{errors} and 0 warnings*", "Races: * 1 of 1 function checked"])
+    result.stdout.fnmatch_lines([f"{errors} and 0 warnings*", "Races: * tried in 1 of 1 function"])

@@ -31,4 +31,4 @@ def test_coverage_does_not_count_an_except_clause_that_only_an_injected_fault_re
         monkeypatch.setenv("COVERAGE_CORE", core)
         options = "--cov=app --cov-report=term-missing --redis-find-bugs --redis-fault-kinds=lost_request"
         output = pytester.runpytest_subprocess(*options.split()).stdout
-        output.fnmatch_lines_random(["*1 of 1 function checked", "app.py *%   4-5"])
+        output.fnmatch_lines_random(["*tried in 1 of 1 function", "app.py *%   4-5"])

@@ -108,7 +108,7 @@ sys.exit(0 if n == ':1' else time.strftime(f"%Y-%m-%dT%H:%M:%S.123Z b is {n}"))
     code, text = run_with(tmp_path, program, *options)
     assert code == 0
     assert "0 errors and 0 warnings; 1 more in the baseline." in text
-    assert text.endswith("Connection faults: 1 of 1 request shape checked\n")
+    assert text.endswith("Connection faults: tried in 1 of 1 request shape\n")
     assert run_with(tmp_path, "ask('RPUSH jobs 1')" + program, *options)[0] == 1
 
 

@@ -15,11 +15,12 @@ from pyredis_cluster.finders.report.topics import RACES, TOPICS, Topic, TopicCov
 from pyredis_cluster.finders.report.unchecked import is_out_of_time
 
 _LABEL_WIDTH: Final = max(len(f"{topic.name}: ") for topic in TOPICS)
+_CAVEAT: Final = "The search misses many bugs."
 
 
 def summary_lines(results: Results, findings: SearchFindings, style: TextOptions) -> Iterator[str]:
     """Yield at most six lines: the counts, one line for each topic, and suggestions."""
-    yield f"{_findings_text(findings)}. {_status_sentence(results, style)}".rstrip()
+    yield f"{_findings_text(findings)}. {_status_sentence(results, style)}"
     if results.chosen and results.requests:
         for topic in TOPICS:
             label = f"{topic.name.capitalize()}:"
@@ -42,20 +43,25 @@ def _findings_text(findings: SearchFindings) -> str:
 
 
 def _status_sentence(results: Results, style: TextOptions) -> str:
-    """Return why the search has not finished. If it has, return where the details are, or "" if shown."""
+    """Return why the search has not finished. If it has, warn that this does not rule out bugs."""
     if results.is_interrupted:
         return "The search was interrupted."
     if results.errors:
         return "The search is incomplete."
     if is_out_of_time(results):
         return "The time ran out."
-    return "" if style.is_verbose else "Pass -v for details."
+    if style.is_verbose:
+        return _CAVEAT
+    return f"{_CAVEAT} Pass -v for details."
 
 
 def _topic_text(topic: Topic, results: Results, style: TextOptions) -> str:
-    """Return a text such as "2 of 3 functions checked; nothing to try in 5 more"."""
+    """Return a text such as "tried in 2 of 3 functions; nothing to try in 5 more".
+
+    It avoids the word "checked", which readers take to mean that the functions have no bug.
+    """
     if topic is RACES and style.for_run:
-        return "not checked; this needs pytest --redis-find-bugs"
+        return "not tried; this needs pytest --redis-find-bugs"
     if topic.kinds.isdisjoint(results.chosen):
         return f"not selected; add {','.join(topic.main_kinds)} to {style.option_prefix}fault-kinds"
     coverage = TopicCoverage.from_results(results, topic)
@@ -64,7 +70,7 @@ def _topic_text(topic: Topic, results: Results, style: TextOptions) -> str:
         if coverage.nothing_to_try:
             return f"nothing to try in {_count_functions(coverage.nothing_to_try)}"
         return "nothing was tried"
-    text = f"{len(coverage.checked)} of {_count_functions(candidates)} checked"
+    text = f"tried in {len(coverage.checked)} of {_count_functions(candidates)}"
     if coverage.partly_checked:
         text += f" ({len(coverage.partly_checked)} only partly)"
     if coverage.nothing_to_try:

@@ -85,7 +85,7 @@ def test_a_finding_is_printed_with_its_line_example_and_replay_command_and_fails
             "  replay:  pytest test_shop.py::test_* --redis-fault-at=lost_reply:incrby:1",
             "  accept:  Add `# pyredis-cluster: ignore?client_retry?` at test_shop.py:16.",
             "0 errors and 1 warning. *",
-            "Connection faults: 1 of 1 function checked",
+            "Connection faults: tried in 1 of 1 function",
         ]
     )
 

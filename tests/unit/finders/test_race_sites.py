@@ -65,7 +65,7 @@ def invoice(r):
     report = search(suite, RACES, app=app)
     assert [each["function"] for each in report["unchecked"]] == ["app.py::invoice"]
     assert report["functions"]["checked"] == ["app.py::like"]
-    report["result"].stdout.fnmatch_lines(["Races: * 1 of 2 functions checked; nothing to try in 2 more"])
+    report["result"].stdout.fnmatch_lines(["Races: * tried in 1 of 2 functions; nothing to try in 2 more"])
 
 
 @pytest.mark.level(2)

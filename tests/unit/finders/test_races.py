@@ -210,7 +210,7 @@ def test_thread_bound_calls_and_tests_marked_no_concurrent_calls_are_not_checked
     assert (report["findings"], report["points"], sum(report["not_reached"].values())) == ([], 1, 1)
     assert {each["function"] for each in report["unchecked"]} == {"app.py::count"}
     lines = [
-        "Races: * 0 of 1 function checked; nothing to try in 2 more",
+        "Races: * tried in 0 of 1 function; nothing to try in 2 more",
         "Not checked for races in 1 function: *",
     ]
     report["result"].stdout.fnmatch_lines(lines)

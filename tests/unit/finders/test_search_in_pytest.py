@@ -132,7 +132,7 @@ def test_report_is_printed_despite_an_error_in_the_session_teardown(search):
     suite = f"@pytest.fixture(scope='session', autouse=True)\ndef broken(): yield; 1 / 0\n{WORK}"
     result = search(suite, app=READ)["result"]
     result.stdout.fnmatch_lines(
-        ["The teardown of a fixture fails *", "ZeroDivisionError*", "* 1 of 1 function checked"]
+        ["The teardown of a fixture fails *", "ZeroDivisionError*", "* tried in 1 of 1 function"]
     )
     assert result.ret == 1
 

@@ -24,7 +24,7 @@ def count(r): r.incr("a"); r.expire("a", 60)  {COMMENT}
 def show(r): r.get("page:1")  {COMMENT}
 """
 UNUSED = ["The cache pattern `typo:[*]` matches no key*", "app.py:2: the ignore comment has no effect*"]
-SUMMARY = ["*; 1 ignored. *", "Crashes: * 1 of 1 function checked; nothing to try in 1 more"]
+SUMMARY = ["*; 1 ignored. *", "Crashes: * tried in 1 of 1 function; nothing to try in 1 more"]
 
 
 def is_ignored(folder, source):
@@ -107,34 +107,40 @@ def test_a_skipped_race_differs_from_a_skipped_black_hole_and_from_nothing_to_tr
     results.skip(results.functions, "black_hole", OUT_OF_SHARE)
     assert lines_of(results) == [
         "0 errors and 0 warnings. The time ran out.",
-        "Races:             1 of 2 functions checked; nothing to try in 1 more",
+        "Races:             tried in 1 of 2 functions; nothing to try in 1 more",
         "Crashes:           nothing to try in 3 functions",
-        "Connection faults: 3 of 3 functions checked",
+        "Connection faults: tried in 3 of 3 functions",
         "To check more, raise the time limit with --redis-find-bugs-time=SECONDS.",
         "To try the skipped faults, pass --redis-fault-budget=9.",
     ]
 
 
+@pytest.mark.parametrize(("is_verbose", "hint"), [(False, " Pass -v for details."), (True, "")])
+def test_a_finished_search_without_findings_says_that_it_misses_bugs(results, is_verbose, hint):
+    lines = lines_of(results, is_verbose=is_verbose)
+    assert f"0 errors and 0 warnings. The search misses many bugs.{hint}" in lines
+
+
 def test_under_run_races_are_not_checked_and_options_have_no_prefix(results):
     results.skip(["a.py::g"], "lost_reply", OUT_OF_TIME)
     _, races, _, connections, advice = lines_of(results, for_run=True)
-    assert races.endswith("not checked; this needs pytest --redis-find-bugs")
-    assert connections.endswith("3 of 3 functions checked (1 only partly)")
+    assert races.endswith("not tried; this needs pytest --redis-find-bugs")
+    assert connections.endswith("tried in 3 of 3 functions (1 only partly)")
     assert " --find-bugs-time=" in advice
 
 
 def test_a_skipped_pair_makes_its_function_partly_checked(results):
     results.skip(["a.py::f with a.py::view"], "concurrent_call", Obstacle("they hang", "Fix it."))
     lines = lines_of(results)
-    assert lines[1].endswith("1 of 1 function checked (1 only partly); nothing to try in 2 more")
+    assert lines[1].endswith("tried in 1 of 1 function (1 only partly); nothing to try in 2 more")
     assert lines[-1] == "Not checked for races in 1 pair: they hang. Fix it."
 
 
 def test_the_other_call_of_a_pair_is_checked_unless_its_own_race_search_was_skipped(results):
     results.checked.add(("a.py::f with a.py::g", "concurrent_call"))
-    assert lines_of(results)[1].endswith("2 of 2 functions checked; nothing to try in 1 more")
+    assert lines_of(results)[1].endswith("tried in 2 of 2 functions; nothing to try in 1 more")
     results.skip(["a.py::g"], "concurrent_call", OUT_OF_TIME)
-    assert lines_of(results)[1].endswith("1 of 2 functions checked; nothing to try in 1 more")
+    assert lines_of(results)[1].endswith("tried in 1 of 2 functions; nothing to try in 1 more")
 
 
 def test_the_first_suggestion_concerns_the_functions_that_the_summary_counts(results):
@@ -154,8 +160,8 @@ def test_an_interrupted_search_does_not_claim_that_there_was_nothing_to_try(resu
     results.interrupt()
     assert lines_of(results)[:3] == [
         "0 errors and 0 warnings. The search was interrupted.",
-        "Races:             1 of 3 functions checked",
-        "Crashes:           0 of 3 functions checked",
+        "Races:             tried in 1 of 3 functions",
+        "Crashes:           tried in 0 of 3 functions",
     ]
 
 
