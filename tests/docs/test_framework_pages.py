@@ -1,6 +1,6 @@
-"""The projects on the pages for Django, FastAPI and Celery pass their tests, and the bug search.
+"""The projects for Django, FastAPI and Celery in the manual pass their tests, and the bug search.
 
-Each code block begins with the name of its file. A later section adds files to the project, or replaces some.
+Each code block begins with the name of its file. A subsection adds files to the project, or replaces some.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ pytest_plugins = "pytester"
 
 pytestmark = pytest.mark.level(2)
 
-TASKS = Path(__file__).parents[2] / "docs/tasks"
+PAGE = Path(__file__).parents[2] / "docs/tasks/frameworks.md"
 SEARCH = (
     "--redis-find-bugs-json=bugs.json",
     "--redis-fail-on=error",
@@ -31,12 +31,19 @@ def only_named_plugins(monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
 
 
+def section_of(framework):
+    """The framework's section of the page, with its subsections."""
+    sections = PAGE.read_text("utf-8").split("\n## ")
+    (section,) = [text for text in sections if text.lower().startswith(f"{framework}\n")]
+    return section
+
+
 def write_project(pytester, framework, up_to):
     pytest.importorskip(framework)
-    page = (TASKS / f"{framework}.md").read_text("utf-8")
+    section = section_of(framework)
     if up_to:
-        page = page[: page.index(up_to)]
-    for name, text in re.findall(r"```\w+\n# (\S+)\n(.*?)```", page, re.DOTALL):
+        section = section[: section.index(up_to)]
+    for name, text in re.findall(r"```\w+\n# (\S+)\n(.*?)```", section, re.DOTALL):
         (pytester.path / name).write_text(text, "utf-8")
 
 
@@ -55,9 +62,9 @@ def found_rules(pytester):
 @pytest.mark.parametrize(
     ("framework", "up_to", "passed"),
     [
-        ("django", "## A failover", 1),
+        ("django", "### A failover", 1),
         ("django", None, 2),
-        ("fastapi", "## A failover", 1),
+        ("fastapi", "### A failover", 1),
         ("fastapi", None, 2),
         ("celery", None, 1),
     ],
@@ -71,20 +78,19 @@ def test_project_of_the_page_passes(pytester, framework, up_to, passed):
 @pytest.mark.level(3)
 @pytest.mark.parametrize(
     ("framework", "up_to"),
-    [("fastapi", "## A failover"), ("fastapi", None), ("celery", None)],
+    [("fastapi", "### A failover"), ("fastapi", None), ("celery", None)],
     ids=["fastapi-server", "fastapi-cluster", "celery-server"],
 )
 def test_project_passes_the_search_and_its_page_names_each_warning(pytester, framework, up_to):
     write_project(pytester, framework, up_to)
     assert run_project(pytester, framework, *SEARCH).ret == 0
-    page = (TASKS / f"{framework}.md").read_text("utf-8")
     for rule in found_rules(pytester):
-        assert f"`{rule}`" in page
+        assert f"`{rule}`" in section_of(framework)
 
 
 @pytest.mark.level(3)
 def test_django_project_passes_the_search_with_either_change_that_its_page_advises(pytester):
-    write_project(pytester, "django", "## A failover")
+    write_project(pytester, "django", "### A failover")
     options = (*SEARCH, "--redis-fault-budget=50")
     comment = "# pyredis-cluster: ignore[expiry_race]"
     assert f"Add `{comment}` at urls.py:8." in run_project(pytester, "django", *options).stdout.str()

@@ -229,9 +229,8 @@ def test_nodes_stop_when_run_is_killed(tmp_path: Path, way: tuple[str, ...]) -> 
 
 
 @pytest.mark.level(2)
-@pytest.mark.parametrize("name", ["node.md", "go-and-java.md", "spring-boot.md"])
-def test_the_manual_quotes_the_suites_that_ci_runs(name: str) -> None:
-    page = (ROOT / "docs/tasks" / name).read_text("utf-8")
+def test_the_manual_quotes_the_suites_that_ci_runs() -> None:
+    page = (ROOT / "docs/tasks/other-languages.md").read_text("utf-8")
     quotes = re.findall(r"\(\.\./\.\./(tests/clients/\S+?)\)\):\n\n```\w+\n(.*?)```", page, re.DOTALL)
     assert len(quotes) == len(re.findall(r"```(?:js|go|java|properties)\n", page)) > 0
     for path, block in quotes:
@@ -243,7 +242,7 @@ def test_the_recipe_for_pytest_resets_data_and_settings(
     tmp_path: Path, options: tuple[str, ...], kind: str
 ) -> None:
     page = (ROOT / "docs/tasks/any-test-suite.md").read_text("utf-8")
-    [conftest] = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    [conftest] = re.findall(r"```python\n(# conftest\.py\n.*?)```", page, re.DOTALL)
     tests = f"""
 import os, pytest, redis
 client = redis.{kind}.from_url(os.environ["REDIS_URL"])
