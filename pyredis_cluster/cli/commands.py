@@ -20,7 +20,7 @@ from pyredis_cluster.cli.cluster_runner import (
     user_option,
 )
 from pyredis_cluster.cli.data_commands import keys, load, reset
-from pyredis_cluster.cli.help_groups import grouped_option
+from pyredis_cluster.cli.help_groups import ShortHelpCommand, grouped_option, help_all_option
 from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
 from pyredis_cluster.cli.selector_options import (
     directory_option,
@@ -232,7 +232,7 @@ def logs(
     return 0
 
 
-class _RunCommand(DirectivesCommand):
+class _RunCommand(DirectivesCommand, ShortHelpCommand):
     """The parser of `run`. It passes the words after `--` to the command's function, as `command`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
@@ -268,6 +268,7 @@ class _RunCommand(DirectivesCommand):
     help="Set an extra environment variable, such as CACHE={url} or ADDRESS={host}:{port}. Can be repeated.",
 )
 @tool_options
+@help_all_option
 @click.pass_context
 def run(context: click.Context, /, command: list[str], variables: tuple[str, ...], **_: object) -> int:
     """Start a new cluster and run a command, such as your test runner, against it.

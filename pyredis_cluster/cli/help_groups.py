@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import textwrap
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -15,6 +17,9 @@ HelpRow = tuple[str, str]
 
 
 _ORDER: Final = (Heading.COMMON, *Group, *(heading for heading in Heading if heading is not Heading.COMMON))
+
+_WANTS_ALL: Final = "pyredis_cluster.help_all"
+"""The key in `Context.meta` that `--help-all` sets."""
 
 
 class _GroupedOption(click.Option):
@@ -52,3 +57,41 @@ class GroupedCommand(click.Command):
         for title, rows in self.sections(ctx).items():
             with formatter.section(title):
                 formatter.write_dl(rows)
+
+
+class ShortHelpCommand(GroupedCommand):
+    """A command whose `--help` describes only the common options. It needs `help_all_option`."""
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        if ctx.meta.get(_WANTS_ALL):
+            super().format_options(ctx, formatter)
+            return
+        sections = self.sections(ctx)
+        with formatter.section(Heading.COMMON.value):
+            formatter.write_dl(sections.pop(Heading.COMMON.value))
+        with formatter.section("More options, which --help-all describes"):
+            for title, rows in sections.items():
+                names = ", ".join(re.findall(r"--[\w-]+", " ".join(names for names, _ in rows)))
+                # click's own wrapping would break the names at their hyphens.
+                lines = textwrap.wrap(
+                    f"  {title}: {names}", formatter.width, subsequent_indent="    ", break_on_hyphens=False
+                )
+                formatter.write("\n".join(lines) + "\n")
+
+
+def _show_all_help(context: click.Context, _: click.Parameter, is_given: bool) -> None:
+    if is_given:
+        context.meta[_WANTS_ALL] = True
+        click.echo(context.get_help())
+        context.exit()
+
+
+help_all_option = grouped_option(
+    "--help-all",
+    heading=Heading.COMMON,
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_all_help,
+    help="Describe all options, including those of the bug finders, and exit.",
+)

@@ -30,7 +30,7 @@ class FrontEnd(Enum):
 
 
 class Group(Enum):
-    """The tool that an option belongs to. The value is the heading in `run --help`."""
+    """The tool that an option belongs to. The value is the heading in `run --help-all`."""
 
     SEARCH = "Bug search"
     """These options need the bug search."""
@@ -279,10 +279,10 @@ FAULT_AT: Final = Option(
 FAULT_KINDS: Final = Option(
     "fault-kinds",
     Group.FAULTS,
-    "Kinds of faults to inject, such as restart, outage or expiry; docs/tasks/faults-at-every-request.md describes"
-    " them. Pass `all` to select every kind. With --faults, the default is lost_request, lost_reply,"
-    " lost_write, kill, failover, reshard and stale_read. With --find-bugs, it is all kinds except"
-    " lost_write and stale_read.",
+    "Kinds of faults to inject, such as restart, outage or expiry; docs/tasks/faults-at-every-request.md"
+    " describes them. Pass `all` to select every kind. With --faults, the default is lost_request,"
+    " lost_reply, lost_write, kill, failover, reshard and stale_read. With --find-bugs, it is all kinds"
+    " except lost_write and stale_read.",
     parse=_parse_kinds,
     metavar="KIND,...",
     is_replayed=False,

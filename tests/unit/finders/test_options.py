@@ -6,9 +6,11 @@ import sys
 
 import click
 import pytest
+from click.testing import CliRunner
 
 from pyredis_cluster.cli import commands
 from pyredis_cluster.cli.run.tool_options import choose_tool, tool_options
+from pyredis_cluster.deployment.options.declaration import Heading
 from pyredis_cluster.finders import options
 from pyredis_cluster.finders.options import FrontEnd, Group, Option, OptionValues
 from pyredis_cluster.testing.finding.choices import read_option_values
@@ -145,9 +147,33 @@ def test_verbose_is_a_usage_error_with_faults_and_only_prints_a_notice_with_faul
     assert "--verbose has no effect in a replay" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("command", [commands.up, commands.run], ids=["up", "run"])
-def test_the_help_of_up_and_run_lists_each_option_under_its_heading(command):
-    text = command.get_help(click.Context(command))
+def print_help(command, option):
+    result = CliRunner().invoke(command, [option], terminal_width=78)
+    assert result.exit_code == 0
+    return result.output
+
+
+def test_the_help_of_run_describes_the_common_options_and_only_names_the_others():
+    text = print_help(commands.run, "--help")
+    assert len(text.splitlines()) <= 65
+    common, _, others = text.partition("More options, which --help-all describes:")
+    assert "The number of primaries." in common
+    for option in commands.run.params:
+        section = common if option.heading is Heading.COMMON else others
+        assert option.opts[0] in section.replace(",", " ").split()
+
+
+def test_help_all_is_a_usage_error_if_it_keeps_a_command_from_running():
+    result = CliRunner().invoke(commands.run, ["--help-all", "--", "pytest"])
+    assert result.exit_code == 2
+    assert "The command was not run" in result.output
+
+
+@pytest.mark.parametrize(
+    ("command", "help_option"), [(commands.up, "--help"), (commands.run, "--help-all")], ids=["up", "run"]
+)
+def test_the_help_of_up_and_run_lists_each_option_under_its_heading(command, help_option):
+    text = print_help(command, help_option)
     headings = [line for line in text.splitlines() if line.endswith(":") and not line.startswith(" ")]
     assert headings[0] == "Common options:"
     for option in command.params:
