@@ -98,11 +98,7 @@ def test_status_watch_shows_the_last_known_state_when_all_nodes_stop(monkeypatch
     assert "\x1b[32m" in first
     assert "cluster ok" in first
     assert "\x1b[32m" not in second
-    assert (
-        second.index("was lost: Connection closed by server")
-        < second.index("Last seen:")
-        < second.index("cluster ok")
-    )
+    assert second.index("Connection refused") < second.index("Last seen:") < second.index("cluster ok")
 
 
 @pytest.mark.level(2)
