@@ -1,4 +1,8 @@
-"""Under `maxmemory`, about as much data fits as in Redis 7.2. With `-s`, each ratio is printed."""
+"""Under `maxmemory`, about as much data fits as in Redis 7.2. With `-s`, each ratio is printed.
+
+The extremes are strings that grow by APPEND, whose spare room is an average here, and pending entries, whose
+size in Redis depends on their ids. `docs/differences.md` gives the range.
+"""
 
 from itertools import count, islice
 from random import Random

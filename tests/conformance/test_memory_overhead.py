@@ -1,4 +1,7 @@
-"""`used_memory` grows about as in a real server when clients store something other than keys."""
+"""`used_memory` grows about as in a real server when clients store something other than keys.
+
+Tracked keys with a long common prefix count more than in Redis, which stores the prefix once.
+"""
 
 from __future__ import annotations
 

@@ -94,7 +94,7 @@ def aggregations(field, is_json, dialect):
 
 
 def stated_difference(request, real, ours):
-    """The row of differences-in-detail.md that explains why two replies differ, or None."""
+    """The difference, as listed or classed in docs/differences.md, that explains two replies, or None."""
     text = " ".join(map(str, request))
     if "COUNT_DISTINCTISH" in text:
         return "COUNT_DISTINCTISH is exact"

@@ -42,7 +42,7 @@ def condition(random):
 
 
 def path(random, is_written):
-    """A path for writing avoids what the real module gets wrong: see `differences-in-detail.md`."""
+    """A path for writing avoids what the real module gets wrong: see `docs/differences.md`."""
 
     def step():
         name, first, second = random.choice(NAMES), random.randint(-4, 4), random.randint(-4, 4)

@@ -1,4 +1,15 @@
-"""The sections Stats, Commandstats, Errorstats, Latencystats and Keyspace of INFO."""
+"""The sections Stats, Commandstats, Errorstats, Latencystats and Keyspace of INFO.
+
+These figures differ from those of real servers on purpose:
+
+- `avg_ttl` is the current average of up to 100 keys, not a running estimate of the expiry cycle.
+- Before 7.2, a blocked command counts when it ends, not when it blocks.
+- All error replies are counted in one place, so DEBUG ERROR counts, too. As Valkey 9.1, so does a script's
+  `error({err=...})` beyond 128 codes.
+- Sizes are measured for whole requests. So for transactions, HOTKEYS counts more bytes, and
+  `network-bytes-out` of CLUSTER SLOT-STATS fewer. That command counts the time of a blocking command when it
+  blocks, that of a script without declared keys for no slot, and an inline request with its size in RESP.
+"""
 
 from __future__ import annotations
 

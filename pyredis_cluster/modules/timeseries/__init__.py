@@ -2,6 +2,9 @@
 
 The facts come from the documentation and from the replies and dumps of the binary 1.12.2.
 `since.py` lists the changes of Redis 8.
+
+Errors about NaN, and about GROUPBY with several aggregators, have our own texts. If NaN closes a bucket of
+`twa`, the interpolation ends at the last number. Neither could be compared with Redis 8.
 """
 
 from __future__ import annotations
