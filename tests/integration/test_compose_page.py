@@ -1,4 +1,4 @@
-"""The commands of the page "Coming from Docker Compose" work as they are printed, on free ports."""
+"""The commands of the page on Docker Compose work as they are printed, on free ports."""
 
 from __future__ import annotations
 
