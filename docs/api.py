@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Any, NamedTuple
 
-from docs.markup import table
+from docs.markup import MADE, definitions
 from pyredis_cluster import (
     Cluster,
     ClusterCheck,
@@ -21,7 +21,7 @@ from pyredis_cluster import (
     virtual_time,
 )
 from pyredis_cluster.deployment.events.timeline import Event
-from pyredis_cluster.deployment.faults import NodeFaults
+from pyredis_cluster.deployment.faults import NodeFaults, Requests
 from pyredis_cluster.deployment.options.declaration import list_options, omit
 from pyredis_cluster.deployment.options.spec import PythonSpec
 from pyredis_cluster.deployment.time.clock import Clock
@@ -36,7 +36,7 @@ from pyredis_cluster.testing.handles.remote import RemoteNode
 from pyredis_cluster.testing.simulation.world import ConfiguredHost
 
 _ABOUT = """\
-What tests in Python can call. [The manual](../index.md) shows it in use.
+This page lists everything that tests in Python can call. [The manual](../index.md) shows it in use.
 
 Inside a running event loop, use `async with` and `await`. Elsewhere, use `with`: the same methods then return
 when they are done, without `await`. Fixtures give blocking objects unless their name begins with `async_`.
@@ -85,13 +85,33 @@ _SHARED_OPTIONS = list_options(PythonSpec)
 """The options that all classes of `_MADE_BY_USERS` have."""
 _OPTIONS = list_options(*SPECS.values())
 
+_HELP = {"port": "The port for clients."}
+"""Replaces the help texts that are only about the command line."""
+
 _LINE_LENGTH = 88
+
+_BOTH = "Members of `Cluster` and `SentinelGroup`"
+
+_SAID_ELSEWHERE = (
+    "Outside a running event loop write `with`",
+    "By default, all requests are affected.",
+    "Returns the number of the fault. Raises ValueError for impossible values.",
+)
+"""The beginnings of paragraphs that several docstrings repeat, and that the page has in one place."""
+
+_, _REQUEST_OPTIONS = inspect.getdoc(Requests).split("\n\n")
 
 _TEXTS = {
     "Node": """\
 One server in the test's own process. The object stays valid when the server is killed and started again. Its
 files are kept in memory, even while it is down, unless `config` has `dir`.""",
     "ClusterNode": "A node of a cluster.",
+    "NodeFaults": f"""\
+{inspect.getdoc(NodeFaults)}
+
+Methods with `**requests` affect all requests by default. These options limit them:
+
+{_REQUEST_OPTIONS}""",
     "Clock": inspect.getdoc(Clock),
 }
 
@@ -113,39 +133,41 @@ _ATTRIBUTES = {
 
 def reference() -> str:
     """Return the text of docs/reference/api.md, the reference of the testing API."""
-    parts = ["# Testing API", _ABOUT, "## Fixtures", _fixtures()]
+    parts = [MADE, "# Testing API", _ABOUT, "## Fixtures", _fixtures()]
     parts += ["## Shared options", *_shared_options()]
+    parts += _section("Server")
+    parts += _groups()
+    for title in ("Node", "ClusterNode", "NodeFaults", "SlotMigration", "Clock"):
+        parts += _section(title)
     parts += ["## `virtual_time`", _signature(virtual_time, "virtual_time"), _text(virtual_time)]
     for function in (try_faults, try_interleavings, async_try_interleavings, entra_token):
         signature = _signature(function, function.__name__, is_awaited=inspect.iscoroutinefunction(function))
         parts += [f"## `{function.__name__}`", signature, _text(function)]
     parts += ["## `ClusterCheck`", _signature(ClusterCheck, "ClusterCheck"), _text(ClusterCheck)]
-    parts += _members("ClusterCheck", ClusterCheck, "report")
-    for title, types in _HANDLES.items():
-        parts += _section(title, *types)
-    parts += ["## `Event`", _text(Event), _event_kinds()]
+    parts += _members(ClusterCheck, "report")
+    parts += ["## `Event`", _text(Event), *_event_kinds()]
     parts += ["## `TrafficRecording`", _text(TrafficRecording)]
-    parts += _members("TrafficRecording", TrafficRecording, "commands", "lines", "round_trips")
+    parts += _members(TrafficRecording, "commands", "lines", "round_trips")
     parts += ["## `TrafficLine`", _text(TrafficLine)]
     parts += _simulated_world()
     rows = ((f"`{name}`", text) for name, text in _EXCEPTIONS.items())
-    parts += ["## Exceptions", _ABOUT_EXCEPTIONS, table(("exception", "when it is raised"), rows)]
+    parts += ["## Exceptions", _ABOUT_EXCEPTIONS, definitions(rows)]
     return "\n\n".join(parts) + "\n"
 
 
-def _event_kinds() -> str:
-    rows = (
-        f"| `{kind}` | `{text.replace(':g}', '}')}` | {meaning} |" for kind, (text, meaning) in KINDS.items()
+def _event_kinds() -> Iterator[str]:
+    yield (
+        "These are the kinds, each with its text. The names in braces are the fields. Those in square"
+        " brackets may be missing. Nodes are `host:port`."
     )
-    about = (
-        "The names in braces are the fields. Those in square brackets may be missing. Nodes are `host:port`."
+    yield definitions(
+        (f"`{kind}` (`{text.replace(':g}', '}')}`)", meaning) for kind, (text, meaning) in KINDS.items()
     )
-    return "\n".join((about, "", "| kind | text | meaning |", "|---|---|---|", *rows))
 
 
 def _fixtures() -> str:
-    return "\n".join(
-        f"* `{name}`: {' '.join(_text(value).split())}"
+    return definitions(
+        (f"`{name}`", _text(value))
         for name, value in vars(plugin).items()
         if type(value).__name__ == "FixtureFunctionDefinition" and name[0] != "_"
     )
@@ -155,62 +177,113 @@ def _simulated_world() -> Iterator[str]:
     yield "## `SimulatedWorld`"
     yield _signature(SimulatedWorld, "SimulatedWorld")
     yield f"{_text(SimulatedWorld)} See [the example](../tasks/time.md#a-simulated-world)."
-    yield from _members("SimulatedWorld", SimulatedWorld, "close", "configured_host", "host", "run", "until")
+    yield from _members(SimulatedWorld, "close", "configured_host", "host", "run", "until")
     yield "## `ConfiguredHost`"
     yield "A machine of a `SimulatedWorld`. It has `config_text` only if `configured_host` has made it."
-    yield from _members(
-        "ConfiguredHost", ConfiguredHost, "config_text", "kill", "lose_power", "start", "stop"
-    )
+    yield from _members(ConfiguredHost, "config_text", "kill", "lose_power", "start", "stop")
 
 
-def _members(title: str, kind: type, *names: str) -> Iterator[str]:
-    for name in names:
-        member = getattr(kind, name)
-        yield _member(title, name, member, is_awaited=inspect.iscoroutinefunction(member))
+class _Member(NamedTuple):
+    """A method with the code block of its signature, or an attribute with its type, if that is known."""
+
+    name: str
+    is_method: bool
+    code: str
+    text: str
 
 
-def _member(title: str, name: str, member: object, *, is_awaited: bool) -> str:
-    """Return a heading that can be linked to, the signature or type, and the whole docstring."""
-    parts = [f"### `{title}.{name}`"]
+def _describe(name: str, member: object, *, is_awaited: bool, text: str = "") -> _Member:
+    code = ""
     if inspect.isfunction(member):
-        parts.append(_signature(member, name, is_awaited=is_awaited))
+        code = _signature(member, name, is_awaited=is_awaited)
     elif isinstance(member, property):
-        parts.append(_code_block(f"{name}: {member.fget.__annotations__['return']}"))
-    return "\n\n".join([*parts, _ATTRIBUTES.get(title, {}).get(name) or _text(member)])
+        code = _public_types(member.fget.__annotations__["return"])
+    return _Member(name, inspect.isfunction(member), code, text or _text(member))
 
 
-def _section(title: str, handle: type, asynchronous: type) -> Iterator[str]:
-    yield f"## `{title}`"
-    if made := _MADE_BY_USERS.get(title):
-        yield _text(made)
-        yield _option_table(made, omit(inspect.signature(made).parameters, _SHARED_OPTIONS))
-        yield "See also the [shared options](#shared-options)."
-    else:
-        yield _TEXTS.get(title) or _text(handle)
-    left_out = {"behind"}
-    if issubclass(handle, RemoteNode) and title != "Node":
-        yield "It has all members of [`Node`](#node), and these:"
-        left_out = set(dir(blocking.BlockingNode))
-    members = dict.fromkeys(_ATTRIBUTES.get(title, ())) | {
+def _member_list(prefix: str, members: list[_Member]) -> Iterator[str]:
+    """Yield a list of the attributes, and for each method a heading that can be linked to."""
+    attributes = [
+        (f"`{each.name}` (`{each.code}`)" if each.code else f"`{each.name}`", each.text)
+        for each in members
+        if not each.is_method
+    ]
+    if attributes:
+        yield from ("**Attributes**", definitions(attributes))
+    for each in members:
+        if each.is_method:
+            yield from (f"### `{prefix}{each.name}`", each.code, each.text)
+
+
+def _members(kind: type, *names: str) -> Iterator[str]:
+    members = {name: getattr(kind, name) for name in names}
+    described = [
+        _describe(name, member, is_awaited=inspect.iscoroutinefunction(member))
+        for name, member in members.items()
+    ]
+    return _member_list(f"{kind.__name__}.", described)
+
+
+def _extends_node(title: str) -> bool:
+    return issubclass(_HANDLES[title][0], RemoteNode) and title != "Node"
+
+
+def _members_of_handle(title: str) -> list[_Member]:
+    handle, asynchronous = _HANDLES[title]
+    left_out = set(dir(blocking.BlockingNode)) if _extends_node(title) else {"behind"}
+    texts = _ATTRIBUTES.get(title, {})
+    members = dict.fromkeys(texts) | {
         name: member
         for name, member in inspect.getmembers_static(handle)
         if name[0] != "_" and name not in left_out
     }
-    yield ", ".join(f"[`{name}`](#{title.lower()}{name})" for name in sorted(members))
+    described = []
     for name in sorted(members):
         is_awaited = inspect.iscoroutinefunction(getattr(asynchronous, name, None))
-        yield _member(title, name, members[name], is_awaited=is_awaited)
+        described.append(_describe(name, members[name], is_awaited=is_awaited, text=texts.get(name, "")))
+    return described
+
+
+def _groups() -> Iterator[str]:
+    """Yield the sections of `Cluster` and `SentinelGroup`, and one for the members that both have."""
+    of_group = _members_of_handle("SentinelGroup")
+    shared = [each for each in _members_of_handle("Cluster") if each in of_group]
+    yield from _section("Cluster", shared)
+    yield from _section("SentinelGroup", shared)
+    yield f"## {_BOTH}"
+    yield from _member_list("", shared)
+
+
+def _section(title: str, shared: Sequence[_Member] = ()) -> Iterator[str]:
+    yield f"## `{title}`"
+    if made := _MADE_BY_USERS.get(title):
+        yield _text(made)
+        yield "It accepts the [shared options](#shared-options), and these:"
+        yield _option_list(made, omit(inspect.signature(made).parameters, _SHARED_OPTIONS))
+    else:
+        yield _TEXTS.get(title) or _text(_HANDLES[title][0])
+    if _extends_node(title):
+        yield "It has all members of [`Node`](#node), and those below."
+    if shared:
+        yield "It has the [common members](#members-of-cluster-and-sentinelgroup), and those below."
+    yield from _member_list(f"{title}.", [each for each in _members_of_handle(title) if each not in shared])
 
 
 def _shared_options() -> Iterator[str]:
     yield "`Server`, `Cluster` and `SentinelGroup` accept these keyword arguments, and so do their markers."
-    yield _option_table(Server, _SHARED_OPTIONS)
+    yield _option_list(Server, _SHARED_OPTIONS)
 
 
-def _option_table(kind: type, names: Iterable[str]) -> str:
-    options = [inspect.signature(kind).parameters[name] for name in names]
-    rows = [(f"`{o.name}`", f"`{o.annotation}`", f"`{o.default!r}`", _OPTIONS[o.name].help) for o in options]
-    return table(("option", "type", "default", "meaning"), rows)
+def _option_list(kind: type, names: Iterable[str]) -> str:
+    """List options with their types. Defaults are left out: each option is off, or its help names one."""
+    parameters = inspect.signature(kind).parameters
+    return definitions(
+        (
+            f"`{name}` (`{parameters[name].annotation.removesuffix(' | None')}`)",
+            _HELP.get(name, _OPTIONS[name].help),
+        )
+        for name in names
+    )
 
 
 def _signature(function: Callable[..., Any], name: str, *, is_awaited: bool = False) -> str:
@@ -224,14 +297,23 @@ def _signature(function: Callable[..., Any], name: str, *, is_awaited: bool = Fa
         if parameter.kind is parameter.KEYWORD_ONLY and not is_after_star:
             words.append("*")
         is_after_star = parameter.kind in (parameter.KEYWORD_ONLY, parameter.VAR_POSITIONAL)
-        # Remove the quotes around annotations, which come from `from __future__ import annotations`.
-        words.append(re.sub(r": '([^']*)'", r": \1", str(parameter)))
+        words.append(_parameter(parameter))
     start = f"await {name}(" if is_awaited else f"{name}("
-    end = ")" if inspect.isclass(function) else f") -> {signature.return_annotation}"
+    end = ")"
+    if not inspect.isclass(function) and signature.return_annotation != "None":
+        end = f") -> {signature.return_annotation}"
     code = start + ", ".join(words) + end
     if len(_public_types(code)) > _LINE_LENGTH:
         code = "\n".join([start, *(f"    {word}," for word in words), end])
     return _code_block(code)
+
+
+def _parameter(parameter: inspect.Parameter) -> str:
+    """Show a parameter with its default, or with its type if it has no default."""
+    if parameter.default is not parameter.empty:
+        return f"{parameter.name}={parameter.default!r}"
+    # Remove the quotes around annotations, which come from `from __future__ import annotations`.
+    return re.sub(r": '([^']*)'", r": \1", str(parameter))
 
 
 def _code_block(code: str) -> str:
@@ -244,4 +326,5 @@ def _public_types(code: str) -> str:
 
 
 def _text(value: object) -> str:
-    return inspect.getdoc(value) or ""
+    paragraphs = (inspect.getdoc(value) or "").split("\n\n")
+    return "\n\n".join(each for each in paragraphs if not each.startswith(_SAID_ELSEWHERE))

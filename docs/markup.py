@@ -7,7 +7,11 @@ from collections.abc import Iterable
 MADE = "<!-- Made by `python -m docs.tables`; change the declarations instead. -->"
 
 
-def table(head: tuple[str, ...], rows: Iterable[tuple[str, ...]]) -> str:
-    """A Markdown table with the header `head`."""
-    lines = [head, ("---",) * len(head), *rows]
-    return "\n".join(f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in line)} |" for line in lines)
+def definitions(rows: Iterable[tuple[str, str]]) -> str:
+    """A Markdown list with one line for each term and its meaning."""
+    return "\n".join(f"* {term}: {' '.join(meaning.split())}" for term, meaning in rows)
+
+
+def code_list(names: Iterable[str]) -> str:
+    """The names as code, separated by commas."""
+    return ", ".join(f"`{name}`" for name in names)

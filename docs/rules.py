@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from docs.markup import MADE, table
+from docs.markup import MADE
 from pyredis_cluster.finders.cluster_check.advice import choose_advice
 from pyredis_cluster.finders.cluster_check.rules import RULES as CHECK_RULES
 from pyredis_cluster.finders.judge.rules import RULES as SEARCH_RULES
@@ -19,8 +19,10 @@ An error fails the run, and a warning points out a risk. A dismissed failure is 
 fault, so the search only counts it. The provider check also uses `cross_slot`, `transaction`,
 `undeclared_key` and `database`.
 
-In the examples, `client` is a redis-py client without retries, or the result of the example's `connect`
-function. Imports are left out. To try an example, put its test and its other code in separate files."""
+Each example shows code that is reported, and then a better version. Its first comment has a command, or
+options for pytest; for the bug search, also pass `--redis-find-bugs`. `client` is a redis-py
+client without retries, or the result of the example's `connect` function. Imports are left out. To try an
+example, put its test and its other code in separate files."""
 
 
 class Example(NamedTuple):
@@ -82,30 +84,31 @@ def rules_page() -> str:
     for entry in sorted(entries(), key=lambda entry: entry.tool):
         kind = "dismissed failures" if entry.level == "dismissed" else f"{entry.level}s"
         sections.setdefault(f"{entry.tool}: {kind}", []).append(entry)
-    links = [
-        (title, ", ".join(f"[`{each.name}`](#{each.name})" for each in section))
-        for title, section in sections.items()
-    ]
-    blocks = [MADE, "# Rules", _ABOUT, table(("group", "rules"), links)]
+    blocks = [MADE, "# Rules", _ABOUT]
     for title, section in sections.items():
         blocks += [f"## {title}", *(block for entry in section for block in _blocks(entry))]
     return "\n\n".join(blocks) + "\n"
 
 
 def _blocks(entry: Entry) -> Iterator[str]:
-    example = entry.example
-    program = "pyredis-cluster run --standalone --find-bugs" if example.is_for_run else "pytest"
-    command = f"{program}{' --redis-find-bugs' if example.test else ''} {example.options}"
-    servers = "" if example.fixture == "redis_server" else f" on `{example.fixture}`"
     yield f"### `{entry.name}`"
     yield entry.description
+    if entry.level == "dismissed":  # There is nothing to fix. The example only tests the description.
+        return
     if entry.fix:
         yield entry.fix
-    yield f"**Reported** by `{command}`{servers}:"
-    yield _code(example.bad, example.test_function) if example.test else _code(example.bad)
-    yield "**Dismissed:**" if entry.level == "dismissed" else "**One way to fix it:**"
-    yield _code(example.good)
+    yield _code(entry.example)
 
 
-def _code(*parts: str) -> str:
-    return "```python\n" + "\n\n\n".join(map(str.strip, parts)) + "\n```"
+def _code(example: Example) -> str:
+    options = example.options
+    if example.is_for_run:
+        options = f"pyredis-cluster run --standalone --find-bugs {options}"
+    if example.fixture != "redis_server":
+        options += f", on {example.fixture}"
+    parts = [f"# {options}\n{example.bad}"]
+    if example.test:
+        parts.append(example.test_function)
+    parts.append(f"# Better:\n{example.good}")
+    separator = "\n\n\n" if "def " in example.bad else "\n\n"
+    return f"```python\n{separator.join(map(str.strip, parts))}\n```"

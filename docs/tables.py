@@ -2,20 +2,20 @@
 
     python -m docs.tables           writes the pages that `PAGES` lists
 
-`facts/commands.txt` has each command and subcommand of Redis 7.4, the Redis version that introduced it, and
+`facts/commands.txt` has each command and subcommand of Redis 7.2, the Redis version that introduced it, and
 its group, such as `string`, as COMMAND DOCS reports them. `facts/directives.txt` has each directive that
-CONFIG GET of Redis 7.2 knows. Commands in `facts/commands.txt` that this server does not have are shown as
-missing.
+CONFIG GET of Redis 7.2 knows. A test checks that this server has exactly the commands of that file.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
 from docs.api import reference
-from docs.markup import MADE, table
+from docs.markup import MADE, code_list, definitions
 from docs.options import options_page
 from docs.profiles import PAGE, profiles_page
 from docs.rules import rules_page
@@ -32,37 +32,51 @@ T = TypeVar("T")
 
 DOCS = Path(__file__).parent
 _ABOUT_COMMANDS = """\
-Every command and subcommand of Redis 7.2, and whether it is here, followed by
-[those of newer versions](#newer-than-72). They have all their options, with the replies and the errors of the
-[emulated version](../tasks/versions.md). Two commands that open-source servers lack exist only if a
-directive enables them: [`FAULT`](faults.md) and
+The server has every command and subcommand of Redis 7.2, and [these newer ones](#newer-than-72). They have
+all their options, with the replies and the errors of the [emulated version](../tasks/versions.md). The
+manuals of [Redis](https://redis.io/commands/) and [Valkey](https://valkey.io/commands/) describe what they
+do. In the lists below, subcommands are in parentheses.
+
+Two commands that open-source servers lack exist only if a directive enables them: [`FAULT`](faults.md) and
 [`CLIENT MAINT_NOTIFICATIONS`](../tasks/maintenance-notifications.md)."""
 _ABOUT_MODULES = "The directive `modules` turns these on. As Redis 8, all are on by default."
 _ABOUT_DIRECTIVES = """\
-Every directive of redis.conf 7.2 may be in the file and on the command line, and `CONFIG GET` shows it.
-Other versions accept [only their own directives](../tasks/versions.md#configuration). A directive
+You can set every directive of redis.conf 7.2 in the file or on the command line, and read it with
+`CONFIG GET`. Other versions accept [only their own directives](../tasks/versions.md#configuration).
 
-* **acts** as in Redis, or
-* is **kept**: accepted, shown and rewritten, without any effect, or
-* is **refused**, because the server could not do what it says.
+The directives act as in Redis or Valkey, whose manuals describe them. This page explains only this server's
+own directives, those that `CONFIG GET *` hides, and those that need a remark.
 
-*Set* tells whether `CONFIG SET` changes a directive; *protected* ones only where `enable-protected-configs`
-allows it. Directives without a default are not set at first.
+Directives marked **No effect** are only accepted, shown and rewritten. Defaults are in parentheses.
+`CONFIG SET` cannot change a directive marked †, and it can change one marked ‡ only if
+`enable-protected-configs` allows that."""
+_ABOUT_FILES = """\
+A file may also contain the lines `include path`, `rename-command name new-name`, `user name rule …` and
+`loadmodule path argument …`. The last accepts only the files of the optional modules.
 
-**A line means what it means to Redis**, which reads bytes. Typographic quotes, long dashes and non-breaking
+A line means what it means to Redis, which reads bytes. Typographic quotes, long dashes and non-breaking
 spaces from a web page make a line invalid, or become part of its value: `requirepass “secret”` sets a
 password with both quotes. The error or a warning names the character and the line. Lines end with LF or CRLF.
 
 Unlike Redis, the server also reads files with a byte-order mark, in UTF-8 or UTF-16, as Notepad and
 PowerShell save them. `CONFIG REWRITE` writes UTF-8 without a mark. The same rules hold for sentinel.conf,
 nodes.conf and the `aclfile`. An `aclfile` may have comments only from Redis 8.8 on."""
-_YES, _NO = "✓", "–"
+_ABOUT_SENTINELS = """\
+Each line begins with `sentinel`, and `master` stands for the name of a primary. The values shown are the
+defaults. The network and logging directives above also apply."""
+_WITH_REMARK = {
+    *("crash-log-enabled", "oom-score-adj", "oom-score-adj-values", "preload-file", "rdbcompression"),
+    *("lazyfree-lazy-eviction", "lazyfree-lazy-expire", "lazyfree-lazy-server-del", "rdma-bind"),
+    *("sanitize-dump-payload", "search-enable-unstable-features", "search-ext-load", "search-friso-ini"),
+    "search-timeout",
+}
+"""The directives of Redis and Valkey whose summaries say something about this server in particular."""
 _TITLES = {"hyperloglog": "HyperLogLog", "pubsub": "Pub/Sub"}
 
 SENTINEL_LINES: Mapping[str, tuple[str, str, str]] = {
     "monitor": (
         "master host port quorum",
-        "REMOVE, MONITOR",
+        "MONITOR",
         "Monitor this primary; `quorum` sentinels must agree that it is down.",
     ),
     "down-after-milliseconds": (
@@ -131,158 +145,167 @@ def _flat(commands: Mapping[bytes, Command]) -> Iterator[Command]:
         yield from _flat(command.subcommands)
 
 
-def _newer(table_of: Callable[[Version], Mapping[str, T]]) -> Iterator[tuple[str, T, str, str]]:
-    """The entries that the default version lacks: name, entry, first version of Redis, first of Valkey."""
+def _newer(table_of: Callable[[Version], Mapping[str, T]]) -> Iterator[tuple[str, T, str]]:
+    """The entries that the default version lacks: name, entry, and a text with their first versions."""
     tables = {of: table_of(of) for of in RELEASES if of > DEFAULT}
     entries = {name: entry for table in tables.values() for name, entry in table.items()}
     for name in sorted(entries.keys() - table_of(DEFAULT).keys()):
-        first = {is_valkey(of): f"{of[-2]}.{of[-1]}" for of in reversed(tables) if name in tables[of]}
-        yield name, entries[name], first.get(False, _NO), first.get(True, _NO)
+        first = {}
+        for of, table in tables.items():
+            if name in table:
+                first.setdefault("Valkey" if is_valkey(of) else "Redis", f"{of[-2]}.{of[-1]}")
+        yield name, entries[name], " and ".join(f"{server} {first[server]}" for server in sorted(first))
 
 
-def _shown(name: str) -> str:
-    """A command's name as users write it, such as `CONFIG SET`, in Markdown."""
-    return f"`{name.upper().replace('|', ' ')}`"
+def _version_order(text: str) -> tuple[str, list[int]]:
+    """The sort key of a text such as `Redis 8.4 and Valkey 9.0`."""
+    return text.split()[0], [int(number) for number in re.findall(r"\d+", text)]
+
+
+def _command_list(names: Iterable[str]) -> str:
+    """List commands such as `get` and `config|set`, with subcommands in parentheses after their command."""
+    subcommands: dict[str, list[str]] = {}
+    for name in sorted(map(str.upper, names)):
+        command, _, subcommand = name.partition("|")
+        subcommands.setdefault(command, []).extend(subcommand.split())
+    return ", ".join(
+        f"`{command}` ({code_list(each)})" if each else f"`{command}`"
+        for command, each in subcommands.items()
+    )
 
 
 def command_page() -> str:
-    """The text of docs/reference/commands.md: a table of commands for each group."""
-    here = set(supported())
-    groups: dict[str, list[Fact]] = {}
-    for fact in sorted(facts(), key=lambda fact: fact.group):
-        groups.setdefault(fact.group, []).append(fact)
-    pages = [
-        MADE,
-        "# Commands",
-        _ABOUT_COMMANDS,
-        table(
-            ("group", "here", "of"),
-            (
-                (f"[{_title(group)}](#{group})", _count(each, here), str(len(each)))
-                for group, each in groups.items()
-            ),
-        ),
-    ]
-    for group, each in groups.items():
-        rows = ((_shown(fact.name), fact.since, _YES if fact.name in here else _NO) for fact in each)
-        pages += [f"## {_title(group)}", table(("command", "since", "here"), rows)]
-    newer = (
-        (_shown(name), redis, valkey, each.docs.summary) for name, each, redis, valkey in _newer(supported)
-    )
-    pages += ["## Newer than 7.2", table(("command", "Redis", "Valkey", "meaning"), newer)]
-    pages += ["## Optional modules", _ABOUT_MODULES, table(("module", "commands"), _module_commands())]
-    return "\n\n".join(pages) + "\n"
+    """The text of docs/reference/commands.md: lists of commands by group, by version and by module."""
+    parts = [MADE, "# Commands", _ABOUT_COMMANDS, "## Redis 7.2"]
+    groups: dict[str, list[str]] = {}
+    for fact in facts():
+        groups.setdefault(_title(fact.group), []).append(fact.name)
+    parts.append(definitions((f"**{title}**", _command_list(groups[title])) for title in sorted(groups)))
+    parts.append("Redis 6.2 and 7.0 lack some of these:")
+    recent = [fact for fact in facts() if fact.since.startswith("7.")]
+    parts.append(_by_version((fact.name, f"Redis {fact.since.removesuffix('.0')}") for fact in recent))
+    parts += ["## Newer than 7.2", _by_version((name, since) for name, _, since in _newer(supported))]
+    parts += ["## Optional modules", _ABOUT_MODULES, definitions(_module_commands())]
+    return "\n\n".join(parts) + "\n"
+
+
+def _by_version(commands: Iterable[tuple[str, str]]) -> str:
+    """A list with a line for each version. `commands` has pairs of a name and its first version."""
+    names: dict[str, list[str]] = {}
+    for name, since in commands:
+        names.setdefault(since, []).append(name)
+    versions = sorted(names, key=_version_order)
+    return definitions((f"**Since {since}**", _command_list(names[since])) for since in versions)
 
 
 def _module_commands() -> Iterator[tuple[str, str]]:
     newest = max(of for of in RELEASES if not is_valkey(of))
     for module in optional_modules():
-        names = ", ".join(_shown(name.decode()) for name in sorted(module.names_in(newest)))
-        yield f"`{module.option}`", names
+        yield f"**`{module.option}`**", _command_list(name.decode() for name in module.names_in(newest))
 
 
 def _title(group: str) -> str:
     return _TITLES.get(group, group.replace("-", " ").capitalize())
 
 
-def _count(each: Iterable[Fact], here: set[str]) -> str:
-    return str(sum(fact.name in here for fact in each))
-
-
 def configuration() -> str:
-    """The text of docs/reference/configuration.md: tables of directives and of lines for sentinels."""
+    """The text of docs/reference/configuration.md: lists of directives and of lines for sentinels."""
     theirs = set((DOCS / "facts/directives.txt").read_text().split())
     others = [each for section in SECTIONS.values() for each in section if each.name not in theirs]
-    module_directives = list(_module_directives())
-    module_directive_names = {directive.name for _, directive in module_directives}
-    newer = (
-        (f"`{name}`", redis, valkey, _change(each), _effect(each), each.summary)
-        for name, each, redis, valkey in _newer(names_of)
-        if name not in module_directive_names
-    )
-    of_modules = (
-        (f"`{each.name}`", module, each.since or "", _change(each), _effect(each), each.summary)
-        for module, each in module_directives
-    )
-    ours = [each for each in others if not each.since]
-    pages = [
-        MADE,
-        "# Configuration",
-        _ABOUT_DIRECTIVES,
-    ]
+    ours = [_with_default(each) for each in others if not each.since]
+    parts = [MADE, "# Configuration", _ABOUT_DIRECTIVES]
+    parts += ["## Of this server alone", definitions((each.term, each.meaning) for each in ours)]
     for title, section in SECTIONS.items():
-        if rows := [each for each in section if each.name in theirs]:
-            pages += [f"## {title}", _directives(rows)]
-    pages += [
-        "## Newer than 7.2",
-        "These exist from the given [version](../tasks/versions.md) on, with its defaults."
-        " Other versions refuse them. Modules add [further directives](#of-optional-modules).",
-        table(("directive", "Redis", "Valkey", "set", "here", "meaning"), newer),
-        "## Of optional modules",
-        "These exist while their module is on, from the given version of Redis on.",
-        table(("directive", "module", "Redis", "set", "here", "meaning"), of_modules),
-        "## Of this server alone",
-        _directives(ours),
-        "## Lines of the file only",
-        table(
-            ("line", "here"),
-            (
-                ("`include path`", "acts"),
-                ("`rename-command name new-name`", "acts"),
-                ("`user name rule …`", "acts"),
-                (
-                    "`loadmodule path argument …`",
-                    "acts for the files of the optional modules; others are refused",
-                ),
-            ),
-        ),
-        "## sentinel.conf",
-        "Each line begins with `sentinel`; the network and logging directives above also apply.",
-        table(
-            ("line", "arguments or default", "changed by", "here", "meaning"),
-            (
-                (f"`{name}`", f"`{arguments}`", f"`SENTINEL {change}`" if change else "", "acts", meaning)
-                for name, (arguments, change, meaning) in SENTINEL_LINES.items()
-            ),
-        ),
-        "A sentinel writes these itself: " + ", ".join(f"`{name}`" for name in SENTINEL_STATE) + ".",
-    ]
-    return "\n\n".join(pages) + "\n"
+        if entries := [_with_default(each) for each in section if each.name in theirs]:
+            parts += [f"## {title}", *_directive_list(entries)]
+    parts += [*_newer_directives(), *_module_directives(), "## The file", _ABOUT_FILES, *_sentinel_lines()]
+    return "\n\n".join(parts) + "\n"
 
 
-def _module_directives() -> Iterator[tuple[str, Directive]]:
-    """The module's name and the declaration of each directive of the optional modules."""
-    for module in optional_modules():
-        for declaration in module.directives:
-            if isinstance(declaration, Directive):
-                yield module.option, declaration
+class _Entry(NamedTuple):
+    """A directive, the name under which it is listed, and a note such as its default."""
+
+    name: str
+    directive: Directive
+    note: str = ""
+
+    @property
+    def is_explained(self) -> bool:
+        return self.name in _WITH_REMARK or (self.directive.hidden and self.directive.acts)
+
+    @property
+    def term(self) -> str:
+        term = f"`{self.name}`"
+        if self.directive.immutable:
+            term += "†"
+        elif self.directive.protected:
+            term += "‡"
+        return f"{term} ({self.note})" if self.note else term
+
+    @property
+    def meaning(self) -> str:
+        return self.directive.summary if self.directive.acts else f"{self.directive.summary} **No effect.**"
 
 
-def _directives(section: Iterable[Directive]) -> str:
-    config = Config()
-    rows = (
-        (
-            f"`{each.name}`",
-            _code(each.kind.show(config.default(each.name)).decode()),
-            _change(each),
-            _effect(each),
-            each.summary,
-        )
-        for each in section
-    )
-    return table(("directive", "default", "set", "here", "meaning"), rows)
+def _with_default(directive: Directive) -> _Entry:
+    default = directive.kind.show(Config().default(directive.name)).decode()
+    return _Entry(directive.name, directive, f"`{default}`" if default else "")
 
 
-def _code(text: str) -> str:
-    return f"`{text}`" if text else ""
+def _directive_list(entries: list[_Entry]) -> Iterator[str]:
+    """Name the directives that act and those that do not, and explain those that need it."""
+    named = [each for each in entries if not each.is_explained]
+    if terms := [each.term for each in named if each.directive.acts]:
+        yield f"{', '.join(terms)}."
+    if explained := [each for each in entries if each.is_explained]:
+        yield definitions((each.term, each.meaning) for each in explained)
+    if terms := [each.term for each in named if not each.directive.acts]:
+        yield f"**No effect:** {', '.join(terms)}."
 
 
-def _change(directive: Directive) -> str:
-    return _NO if directive.immutable else "protected" if directive.protected else _YES
+def _directives_by_module() -> dict[str, list[Directive]]:
+    return {
+        module.option: [each for each in module.directives if isinstance(each, Directive)]
+        for module in optional_modules()
+    }
 
 
-def _effect(directive: Directive) -> str:
-    return "acts" if directive.acts else "kept"
+def _newer_directives() -> Iterator[str]:
+    of_modules = {each.name for directives in _directives_by_module().values() for each in directives}
+    versions: dict[str, list[_Entry]] = {}
+    for name, directive, since in _newer(names_of):
+        if name not in of_modules:
+            versions.setdefault(since, []).append(_Entry(name, directive))
+    yield "## Newer than 7.2"
+    yield "These exist from the given version on, with its defaults. Other versions refuse them."
+    for since in sorted(versions, key=_version_order):
+        yield f"### {since}"
+        yield from _directive_list(versions[since])
+
+
+def _module_directives() -> Iterator[str]:
+    yield "## Of optional modules"
+    yield "These exist while their module is on, from Redis 8.0 on unless a later version is in parentheses."
+    for module, directives in _directives_by_module().items():
+        entries = []
+        for each in directives:
+            since = each.since.removesuffix(".0")
+            entries.append(_Entry(each.name, each, "" if since == "8.0" else since))
+        if entries:
+            yield f"### `{module}`"
+            yield from _directive_list(entries)
+
+
+def _sentinel_lines() -> Iterator[str]:
+    yield "## sentinel.conf"
+    yield _ABOUT_SENTINELS
+    rows: dict[str, list[tuple[str, str]]] = {}
+    for name, (arguments, change, meaning) in SENTINEL_LINES.items():
+        rows.setdefault(change, []).append((f"`{name} {arguments}`", meaning))
+    for change, each in rows.items():
+        yield f"Changed by `SENTINEL {change}`:" if change else "Only in the file:"
+        yield definitions(each)
+    yield f"A sentinel writes these itself: {code_list(SENTINEL_STATE)}."
 
 
 PAGES = {

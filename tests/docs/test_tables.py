@@ -21,8 +21,8 @@ def test_page_is_up_to_date(page: str) -> None:
     assert (DOCS / page).read_text("utf-8") == PAGES[page](), "python -m docs.tables"
 
 
-def test_there_is_no_command_that_redis_does_not_have() -> None:
-    assert supported().keys() <= {fact.name for fact in facts()}
+def test_the_commands_are_exactly_those_of_redis() -> None:
+    assert supported().keys() == {fact.name for fact in facts()}
 
 
 def test_all_lines_of_sentinel_conf_are_told() -> None:

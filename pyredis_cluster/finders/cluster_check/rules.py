@@ -76,7 +76,7 @@ PIPELINED_SCRIPT: Final = Rule(
     "runs a script in a pipeline in a way that fails with the cluster client of redis-py or valkey-py",
     'Call the script outside of the pipeline, or queue it with pipeline.execute_command("EVAL", ...).',
     details="This covers registered scripts, `evalsha()` and `eval()`. Which of them fail depends on "
-    "[the library's version](cluster-check.md#scripts-in-pipelines).",
+    "[the library's version](../tasks/cluster-check.md#scripts-in-pipelines).",
 )
 ONE_NODE: Final = Rule(
     "one_node",

@@ -58,10 +58,17 @@ INTERNAL_IN_THE_LOOP = {
 def listed() -> dict[str, dict[str, bool]]:
     """For each class on the page, its members and whether they are awaited."""
     tables = {}
-    for title, name, prefix in re.findall(
-        r"### `(\w+)\.(\w+)`\n\n(```python\nawait )?", PAGE.read_text("utf-8")
-    ):
-        tables.setdefault(title, {})[name] = bool(prefix)
+    for section in PAGE.read_text("utf-8").split("\n## ")[1:]:
+        title, _, text = section.partition("\n")
+        attributes = text.partition("**Attributes**\n\n")[2].partition("\n\n")[0]
+        members = dict.fromkeys(re.findall(r"^\* `(\w+)`", attributes, re.MULTILINE), False)
+        for name, prefix in re.findall(r"### `(?:\w+\.)?(\w+)`\n\n```python\n(await )?", text):
+            members[name] = bool(prefix)
+        if members:
+            tables[title.replace("`", "")] = members
+    shared = tables.pop("Members of Cluster and SentinelGroup")
+    for title in ("Cluster", "SentinelGroup"):
+        tables[title] |= shared
     for title in ("Server", "ClusterNode"):
         tables[title] |= tables["Node"]
     for title in ("ClusterCheck", "ConfiguredHost", "SimulatedWorld", "TrafficRecording"):  # not handles
