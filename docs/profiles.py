@@ -1,11 +1,11 @@
-"""The table of rules on the page about hosted services. The rest of that page is written by hand."""
+"""The lists of rules on the page about hosted services. The rest of that page is written by hand."""
 
 from __future__ import annotations
 
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from docs.markup import MADE, table
+from docs.markup import MADE
 from pyredis_cluster.deployment.events.request_texts import command_text
 from pyredis_cluster.deployment.profiles.loading import list_built_in_profiles, load_profile
 from pyredis_cluster.deployment.profiles.profile import FAILOVERS, SHAPES, Rule
@@ -15,17 +15,19 @@ PAGE = "tasks/hosted-redis.md"
 
 
 def profiles_page() -> str:
-    """The page with a new table at its end."""
+    """The page with new lists of rules at its end."""
     text = (Path(__file__).parent / PAGE).read_text("utf-8").partition(MADE)[0]
-    rows: list[tuple[str, ...]] = []
+    paragraphs = [f"{text}{MADE}"]
     shown: dict[str, tuple[Rule, ...]] = {}
     for name in list_built_in_profiles():
         rules = shown[name] = load_profile(name).rules
         base = next((other for other, its in shown.items() if other != name and rules[: len(its)] == its), "")
-        cells = [(f"the rules of `{base}`, with these changes", "")] if base else []
-        cells += [(_sentence(rule), _source(rule)) for rule in rules[len(shown.get(base, ())) :]]
-        rows += [(f"`{name}`" * (at == 0), *each) for at, each in enumerate(cells)]
-    return f"{text}{MADE}\n\n{table(('profile', 'rule', 'source'), rows)}\n"
+        paragraphs.append(f"### `{name}`")
+        if base:
+            paragraphs.append(f"The rules of `{base}`, with these changes:")
+        own_rules = rules[len(shown.get(base, ())) :]
+        paragraphs.append("\n".join(f"- {_sentence(rule)} ({_source(rule)})" for rule in own_rules))
+    return "\n\n".join(paragraphs) + "\n"
 
 
 def _source(rule: Rule) -> str:
