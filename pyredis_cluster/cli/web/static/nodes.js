@@ -76,8 +76,10 @@ function linesOf(node, frame, votes) {
   const lines = [
     [`${short(node.name)} ${node.role}`, ""],
     [frame.hasSeveralVersions ? node.version : "", ""],
-    frame.view && difference ? [`${short(frame.view.node)} sees: ${difference}`, "belief"] : [facts, ""],
   ];
+  if (frame.view && difference) {
+    lines.push([`as ${short(frame.view.node)} sees it:`, "belief"], [difference, "belief"]);
+  } else lines.push([facts, ""]);
   if (trouble) lines.push([trouble.text, trouble.tone]);
   else if (votes) lines.push([`got ${counted(votes, "vote")}`, "good"]);
   else if (isBehind) lines.push([node.lag.replace(/ for .*/, ""), "warn"]);
