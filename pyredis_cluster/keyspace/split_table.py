@@ -60,14 +60,14 @@ class SplitTable(MutableMapping[bytes, V]):
         return self.first[key] if value is None else value
 
     def __setitem__(self, key: bytes, value: V) -> None:
-        if key in self.first:
-            self.first[key] = value
-            return
         part = self.parts[hash(key) % PARTS]
+        if key not in part:
+            if key in self.first:
+                self.first[key] = value
+                return
+            self._count += 1
         if self._frozen is not None:
             self._frozen.keep(key)
-        if key not in part:
-            self._count += 1
         part[key] = value
 
     def setdefault(self, key: bytes, default: V, /) -> V:
