@@ -99,7 +99,7 @@ _SAID_ELSEWHERE = (
 )
 """The beginnings of paragraphs that several docstrings repeat, and that the page has in one place."""
 
-_, _REQUEST_OPTIONS = inspect.getdoc(Requests).split("\n\n")
+_, _REQUEST_OPTIONS = (inspect.getdoc(Requests) or "").split("\n\n")
 
 _TEXTS = {
     "Node": """\

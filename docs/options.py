@@ -6,6 +6,7 @@ import importlib
 import inspect
 import re
 from collections.abc import Container, Iterable, Iterator
+from typing import Any
 
 import click
 
@@ -13,6 +14,7 @@ from docs.markup import MADE, code_list, definitions
 from pyredis_cluster.cli.client.arguments import client
 from pyredis_cluster.cli.cluster_subcommands import cluster
 from pyredis_cluster.cli.commands import program, run, status, up
+from pyredis_cluster.cli.help_groups import GroupedCommand
 from pyredis_cluster.cli.project_client import project_client
 from pyredis_cluster.cli.texts import HELP
 from pyredis_cluster.deployment.environment import FIELDS
@@ -133,6 +135,7 @@ def _option_list(rows: list[Row]) -> Iterator[str]:
 
 
 def _sections(command: click.Command) -> dict[str, list[Row]]:
+    assert isinstance(command, GroupedCommand)
     sections = command.sections(click.Context(command, help_option_names=[]))
     return {title: [_row(*record) for record in records] for title, records in sections.items()}
 
@@ -146,9 +149,8 @@ def _up() -> Iterator[str]:
 
 def _run() -> Iterator[str]:
     names_of_run = {option.name for option in run.params}
-    missing = [
-        option.opts[0] for option in up.params if option.name not in names_of_run and not option.hidden
-    ]
+    shown = [option for option in up.params if isinstance(option, click.Option) and not option.hidden]
+    missing = [option.opts[0] for option in shown if option.name not in names_of_run]
     yield from _introduction("##", "pyredis-cluster run", run)
     yield (
         "It accepts the [options of the bug finders](#options-of-the-bug-finders), and"
@@ -173,7 +175,7 @@ def _finders() -> Iterator[str]:
         yield definitions(_finder_row(option) for option in OPTIONS if option.group is group)
 
 
-def _finder_row(option: Option) -> Row:
+def _finder_row(option: Option[Any]) -> Row:
     front_ends = [option.only_in] if option.only_in else [FrontEnd.RUN, FrontEnd.PYTEST]
     names = [*option.short_flag.split(), *(option.name_in(each) for each in front_ends)]
     names[-1] = f"{names[-1]} {option.metavar or ''}".rstrip()

@@ -150,7 +150,7 @@ def _newer(table_of: Callable[[Version], Mapping[str, T]]) -> Iterator[tuple[str
     tables = {of: table_of(of) for of in RELEASES if of > DEFAULT}
     entries = {name: entry for table in tables.values() for name, entry in table.items()}
     for name in sorted(entries.keys() - table_of(DEFAULT).keys()):
-        first = {}
+        first: dict[str, str] = {}
         for of, table in tables.items():
             if name in table:
                 first.setdefault("Valkey" if is_valkey(of) else "Redis", f"{of[-2]}.{of[-1]}")
