@@ -700,7 +700,8 @@ local function reset()
   raw_collectgarbage('setpause', 200)
   raw_collectgarbage('setstepmul', 200)
   raw_collectgarbage(raw_collectgarbage('count') > MUCH_GARBAGE_KB and 'collect' or 'restart')
-  return true
+  -- A collection only halves the buffer in which Lua has joined a long string.
+  return raw_collectgarbage('count') <= MUCH_GARBAGE_KB
 end
 
 return {
