@@ -56,6 +56,7 @@ class Toy(Module):
     name = "toy"
     since = SINCE
     directives: ClassVar = [yes_no("toy-ignores-case", False, "Count words in lower case.", since=SINCE)]
+    command_names = "TALLY.ADD TALLY.GET TALLY.MOTTO"
     auxiliary_names = ("toy-motto",)
     listens = True
 
