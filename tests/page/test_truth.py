@@ -136,7 +136,7 @@ def test_a_move_goes_on_with_the_replica_of_a_killed_source(browser, tmp_path):
         for step in ("now owns slot 3300", "to migrate slot 3300", "KEYS b", "the owner of slot 3300"):
             user.press("Next step")
             expect(user.story).to_contain_text(step)
-        user.select(1)
+        user.page.locator("#prompt-node").select_option(index=1)
         expect(user.type("GET b")).to_contain_text("kept")
         assert [text for text in advice() if "fix" in text] == []
 
