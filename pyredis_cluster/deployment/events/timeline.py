@@ -63,8 +63,10 @@ class Event:
 
 
 def is_routine(event: Event) -> bool:
-    """Whether an event is an error that nodes send each other in normal operation."""
-    return event.is_error and event.fields["command"] in _SENT_BY_NODES
+    """Whether an event is a redirection, or an error that nodes send each other in normal operation."""
+    if not event.is_error:
+        return False
+    return event.fields["code"] in ("MOVED", "ASK") or event.fields["command"] in _SENT_BY_NODES
 
 
 def kept_events(capacity: int) -> deque[Event]:
