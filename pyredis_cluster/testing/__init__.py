@@ -9,7 +9,9 @@ PYTEST_DONT_REWRITE
 
 from typing import TYPE_CHECKING
 
-from pyredis_cluster.own_modules import lazy_exports
+from pyredis_cluster.own_modules import lazy_exports, put_first
+
+put_first()  # The imports of the plugin come before its first hook.
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.errors import ConfigFileError as ConfigFileError
