@@ -46,6 +46,7 @@ CHANGES_NOTHING = re.compile(
 )
 QUESTIONS = (
     *("CONFIG GET *", "ACL LIST", "ACL LOG", "SLOWLOG LEN", "LATENCY LATEST", "HOTKEYS GET", "FAULT LIST"),
+    "FAULT TRAFFIC LIST",
     *("FUNCTION LIST", f"SCRIPT EXISTS {sha1(b'return(1)').hexdigest()}", "PUBSUB CHANNELS"),
     *("FT._LIST", "FT.CONFIG GET *", "FT.DICTDUMP words", "FT.INFO alias"),
     *("CLUSTER SLOTS", "SENTINEL CKQUORUM mymaster"),
@@ -73,6 +74,14 @@ def normalize_conf(content):
     )
 
 
+def pair_up(reply):
+    """Return the names and values of an encoded reply to CONFIG GET, which a sentinel refuses."""
+    reader = hiredis.Reader()
+    reader.feed(reply)
+    words = reader.gets()
+    return zip(words[::2], words[1::2], strict=True) if isinstance(words, list) else ()
+
+
 async def observe_deployment(nodes):
     """Return the replies, files and behaviour of a deployment, for a comparison with a new one."""
     seen = {}
@@ -90,6 +99,8 @@ async def observe_deployment(nodes):
     for at, node in enumerate(nodes):  # only now, since modules pass questions on to other nodes
         async with peer(node.port) as client:
             seen |= {(at, question): await client.call(*question.split()) for question in QUESTIONS}
+        # Its order changes with each reset, like that of a hash table.
+        seen[at, "CONFIG GET *"] = sorted(pair_up(seen[at, "CONFIG GET *"]))
     seen["write"] = ask(nodes[0], f"SET {TAG}probe 1 PX 100")
     for moment in ("replicated", "expired"):
         await asyncio.sleep(0.05 if moment == "replicated" else 0.3)
