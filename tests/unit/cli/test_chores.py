@@ -107,7 +107,7 @@ async def test_a_scan_still_returns_every_key_if_the_index_for_randomkey_is_buil
     async with serving() as server:
         db = filled(server)
         cursor, found = db.scan(0, 100)
-        db.discard(b"5")
+        db.discard(min(db.values.keys() - found))
         db.scan_index()
         assert sorted(found + db.scan(cursor, MANY_KEYS)[1]) == sorted(db.values)
 
