@@ -290,6 +290,9 @@ def test_any_pattern_finds_a_key_whose_letters_stay_readable(redis_server, patte
         "MIGRATE 127.0.0.1 1 missing 0 1 WRONG AUTH2 user secret",
         "SENTINEL SET name auth-pass secret",
         "secret-name SET masterauth secret",
+        "AUHT secret",
+        "ACL SETUSR ann >secret",
+        "CONFIG SETT masterauth secret",
     ],
 )
 def test_passwords_are_hidden_even_in_refused_requests(words):
@@ -306,6 +309,17 @@ def test_the_timeline_does_not_repeat_a_mistyped_password(redis_server):
     with pytest.raises(RefusedError, match="secret"):
         ask(redis_server.port, "ACL", "SETUSER", "ann", "secret")
     assert redis_server.story.endswith("ACL SETUSER: ERR Error in ACL SETUSER modifier")
+
+
+@pytest.mark.parametrize("version", ["6.2", "7.2"])
+def test_an_unknown_command_is_shown_without_its_arguments(version):
+    with Server(redis_version=version) as server, recorded(server) as (client, traffic):
+        client.call("AUHT", "secret")
+        story = server.story
+    (line,) = traffic.lines()
+    assert line.request == "AUHT (redacted)"
+    assert line.error in ("ERR unknown command `AUHT`", "ERR unknown command 'AUHT'")
+    assert story.endswith(line.error)
 
 
 @pytest.mark.parametrize(

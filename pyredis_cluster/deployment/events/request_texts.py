@@ -42,6 +42,11 @@ def _format_words(argv: list[bytes]) -> str:
     return text if len(argv) <= _MOST_WORDS else text + " ..."
 
 
+def without_unknown_arguments(error: str) -> str:
+    """Cut the arguments off the error for an unknown command, which may be a mistyped AUTH."""
+    return error.partition(", with args beginning with:")[0]
+
+
 def pick_one_key_per_slot(keys: Iterable[bytes]) -> list[bytes]:
     """Return the first key of each slot in `keys`, for at most four slots."""
     first_key_by_slot: dict[int, bytes] = {}

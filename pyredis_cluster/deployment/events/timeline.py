@@ -12,6 +12,7 @@ from pyredis_cluster.deployment.events.request_texts import (
     command_text,
     format_keys_with_slots,
     pick_one_key_per_slot,
+    without_unknown_arguments,
     word_text,
 )
 from pyredis_cluster.diagnosis.event_kinds import EventKind, Fields, text_of
@@ -192,8 +193,9 @@ class NodeObserver:
         name = command_text(entry.command.name) if entry is not None else "unknown command"
         cross_slot_fields, self._cross_slot_fields = self._cross_slot_fields, {}
         code = error.code.decode("utf-8", "replace")
-        # An error of ACL SETUSER quotes its rule, which may be a password.
-        message = str(error).partition(" '")[0] if name == "ACL SETUSER" else str(error)
+        message = without_unknown_arguments(str(error))
+        if name == "ACL SETUSER":  # Its error quotes a rule, which may be a password.
+            message = message.partition(" '")[0]
         self.happened("error_reply", command=name, code=code, message=message, **cross_slot_fields)
 
     def replicated_command_failed(self, name: str, request: list[bytes], error: CommandError) -> None:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.config.directives import is_sensitive
-from pyredis_cluster.deployment.events.request_texts import command_text
+from pyredis_cluster.deployment.events.request_texts import command_text, without_unknown_arguments
 from pyredis_cluster.deployment.traffic.texts import reply_text, word_text
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.declarations.command import Command
@@ -156,6 +156,8 @@ def _describe_keys(note: Note, keys: Sequence[bytes]) -> str:
 
 def _describe_request(found: Found) -> str:
     words = _hide_secrets(list(found.note.words), found.chunk.version)
+    if find_error(found.note):
+        words = _hide_unknown_arguments(words, found.command)
     shown = words[:_MOST_SHOWN_WORDS]
     texts = [word_text(word, MOST_WORD_BYTES) if word in found.keys else word_text(word) for word in shown]
     if len(words) > len(shown):
@@ -173,6 +175,14 @@ def _hide_secrets(words: list[bytes], version: Version) -> list[bytes]:
     return words
 
 
+def _hide_unknown_arguments(words: list[bytes], command: Command | None) -> list[bytes]:
+    """Keep only the name of an unknown command or subcommand. It may be a mistyped AUTH or ACL SETUSER."""
+    if command is not None and not command.subcommands:
+        return words
+    name = words[:1] if command is None else words[:2]
+    return name if name == words else [*name, REDACTED]
+
+
 def _describe_reply(note: Note, version: Version) -> str:
     if note.kind == "discarded":
         return "(not run)"
@@ -181,4 +191,5 @@ def _describe_reply(note: Note, version: Version) -> str:
         return REDACTED.decode()
     if find_error(note) and _hide_secrets(words, version) != words:
         wire = _QUOTED.sub(REDACTED, wire)
-    return reply_text(wire)
+    text = reply_text(wire)
+    return without_unknown_arguments(text) if find_error(note) else text

@@ -80,7 +80,7 @@ async def test_error_replies_faults_and_pauses_are_recorded() -> None:
         assert [event.what for event in events] == [
             "starts as Redis 7.2",
             "error to a client: INCRBY: ERR value is not an integer or out of range",
-            "error to a client: unknown command: ERR unknown command 'NOSUCH', with args beginning with: ",
+            "error to a client: unknown command: ERR unknown command 'NOSUCH'",
             f"fault {number} begins: reply error, argument BUSY later, commands get, times-left 1",
             f"fault {number} ends after 1 hit(s)",
             "error to a client: GET: BUSY later",
