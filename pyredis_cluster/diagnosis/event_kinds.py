@@ -100,7 +100,8 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "sentinel": (
         "{channel} {message}",
         "A sentinel publishes an event, such as `+sdown`. Also has `peer` if that is about a server, "
-        "`primary` for `+switch-master`, and `epoch` for `+vote-for-leader`.",
+        "`primary` for `+switch-master`, `epoch` for `+vote-for-leader`, and `forced` while the sentinel "
+        "carries out a SENTINEL FAILOVER without an election.",
     ),
 }
 """For each kind, the template of its text for `filled`, and its meaning."""

@@ -37,11 +37,9 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
     if outlook.survey.has_managed_failover and not facts.is_up and outlook.is_missing(primary):
         yield _managed_failover(outlook, primary)
     elif outlook.is_missing(primary):
-        lead = f"No failover: {name} {outlook.absence(primary)}, and"
-        obstacle = _no_vote(outlook, primary, lead) or _no_candidate(outlook, primary, lead)
-        yield obstacle or _progress(outlook, primary, is_led=leader is not None)
+        yield _missing_primary(outlook, primary, leader)
     elif leader is not None:
-        yield Reason("election", "warn", f"The sentinel {leader.address} is carrying out a failover.")
+        yield Reason("election", "warn", _led_by(leader))
     elif _is_replica_by_mistake(outlook, facts):
         text = f"{name} should be the primary, but is a replica, and refuses writes with READONLY."
         yield Reason("read-only", "bad", text, _read_only_remedy(outlook, facts))
@@ -52,6 +50,19 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
                 if outlook.voters:
                     text += f" The sentinels have chosen {name}, so the other's writes will be lost."
                 yield Reason("two-views", "bad", text)
+
+
+def _missing_primary(outlook: Outlook, primary: Belief, leader: Facts | None) -> Reason:
+    absence = f"{outlook.name(primary)} {outlook.absence(primary)}"
+    lead = f"No failover: {absence}, and"
+    no_candidate = _no_candidate(outlook, primary, lead)
+    if leader is not None:  # It has its votes already, or needs none after SENTINEL FAILOVER.
+        return no_candidate or Reason("election", "bad", f"{absence}. {_led_by(leader)}")
+    return _no_vote(outlook, primary, lead) or no_candidate or _progress(outlook, primary)
+
+
+def _led_by(leader: Facts) -> str:
+    return f"The sentinel {leader.address} is carrying out a failover."
 
 
 def _is_replica_by_mistake(outlook: Outlook, primary: Facts) -> bool:
@@ -131,14 +142,14 @@ def _no_candidate(outlook: Outlook, primary: Belief, lead: str) -> Reason | None
     return None
 
 
-def _progress(outlook: Outlook, primary: Belief, *, is_led: bool) -> Reason:
+def _progress(outlook: Outlook, primary: Belief) -> Reason:
     name, rules = outlook.name(primary), outlook.viewer.rules
-    if is_led or primary.doubt == "failed":
+    if primary.doubt == "failed":
         text = f"{name} has failed. The sentinels elect a leader, which promotes a replica."
         pause = (
             "None leads yet. After an attempt that they gave up, they wait for twice the failover-timeout."
         )
-        return Reason("election", "bad", text, "" if is_led else pause)
+        return Reason("election", "bad", text, pause)
     if doubters := outlook.doubters(primary):
         text = (
             f"{name} is suspected by {doubters} of {len(outlook.voters)} sentinels. It counts as failed once"

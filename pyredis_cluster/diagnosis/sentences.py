@@ -62,6 +62,9 @@ _DETAILS: Final = frozenset(
 )
 """The kinds that get no sentence: there are thousands of them, or another sentence covers them."""
 
+_MISLEADING_IF_FORCED: Final = frozenset({"+vote-for-leader", "+elected-leader", "-sdown"})
+"""A forced failover has no election, but publishes its events. Valkey 9 adds -sdown for a healthy primary."""
+
 _PLURALS: Final = {"is": "are", "does": "do", "has": "have"}
 _MOST_NAMED: Final = 3
 
@@ -83,7 +86,12 @@ def predicate_of(kind: str, fields: Fields) -> Predicate | None:
     is_part_of_partition = kind == "fault_began" and "peer" in fields
     if kind in _DETAILS or is_part_of_partition or fields.get("slot_count") == 1:
         return None
-    found = _SENTENCES.get(str(fields.get("channel", kind)))
+    name = str(fields.get("channel", kind))
+    if "forced" in fields and name == "+try-failover":
+        return Predicate("starts a failover on request, without an election", (), "", "")
+    if "forced" in fields and name in _MISLEADING_IF_FORCED:
+        return None
+    found = _SENTENCES.get(name)
     if found is None:
         return None if kind == "sentinel" else Predicate(text_of(kind, fields), (), "", "")
     if "key_count" in fields:

@@ -118,7 +118,7 @@ class PageState:
         self.timeline.note(event.node, event.kind, event.fields, time.time())
         if event.kind == "reset":
             self.begin_again()
-        elif event.fields.get("channel") == "+vote-for-leader":
+        elif event.fields.get("channel") == "+vote-for-leader" and "forced" not in event.fields:
             self._note_vote(event)
 
     def _note_vote(self, event: Event) -> None:

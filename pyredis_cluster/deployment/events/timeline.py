@@ -225,6 +225,8 @@ class NodeObserver:
         Addresses and epochs in `message`, whose format Sentinel's manual describes, become fields of the
         event.
         """
+        from pyredis_cluster.sentinel.instance import FORCE_FAILOVER  # only where there are sentinels
+
         fields: dict[str, str | int] = {"channel": channel, "message": message}
         match message.split(" "):
             case [*_, host, port] if channel == "+switch-master":
@@ -233,6 +235,9 @@ class NodeObserver:
                 fields["epoch"] = int(epoch)
             case ["master" | "slave" | "sentinel", _, host, port, *_]:
                 fields["peer"] = f"{host}:{port}"
+        assert self._server.sentinel is not None
+        if any(master.flags & FORCE_FAILOVER for master in self._server.sentinel.core.state.masters.values()):
+            fields["forced"] = True
         self.happened("sentinel", **fields)
 
     def cluster_changed(self) -> None:

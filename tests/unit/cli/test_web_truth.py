@@ -39,6 +39,34 @@ async def call_in_virtual_time(_client, address, request):
     return Reply(Kind.ERROR if line.startswith(b"-") else Kind.STATUS, line[1:].strip())
 
 
+@pytest.fixture(autouse=True)
+def simulated_client(monkeypatch):
+    monkeypatch.setattr(NodeClient, "call", call_in_virtual_time)
+
+
+def watch(servers):
+    watched = WatchedNodes(
+        lambda _: Credentials(),
+        members=lambda: servers.nodes,
+        timeline=servers.surroundings.timeline,
+        clock=servers.clock,
+    )
+    return PageState(watched)
+
+
+async def record_frames(state, duration_s):
+    frames = []
+    for _ in range(10 * duration_s):
+        state.look(is_watched=True)
+        frames.append(state.frame(""))
+        await asyncio.sleep(0.1)
+    return frames
+
+
+def list_sentences(state):
+    return [entry.text for entry in state.timeline.entries]
+
+
 def choose_action(choices, nodes):
     action = choices.choice(ACTIONS)
     fitting = {
@@ -72,37 +100,30 @@ def check(state, nodes):
     assert {each["name"]: each["role"] for each in frame["nodes"] if each["state"] == "up"} == roles
 
     headline = frame["reasons"][0]
-    is_green = frame["state"]["tone"] == "good"
-    assert is_green == (headline["level"] != "bad")
+    is_ok = frame["state"]["tone"] != "bad"
+    assert is_ok == (headline["level"] != "bad")
     primaries = [node for node in answering if roles[node.address] == "primary"]
     if frame["isCluster"]:
-        assert is_green == (sum(map(count_served_slots, primaries)) == 16384), headline
+        assert is_ok == (sum(map(count_served_slots, primaries)) == 16384), headline
         if "every primary has a replica in sync" in headline["text"]:
             assert all(node.run("ROLE")[2] for node in primaries)
         return
-    if is_green or not any(each["side"] for each in frame["nodes"]):
-        assert is_green == (len(primaries) == 1), headline
+    if is_ok or not any(each["side"] for each in frame["nodes"]):
+        assert is_ok == (len(primaries) == 1), headline
     if named := re.search(r"(\S+) is the primary", headline["text"]):
         assert named[1] == primaries[0].address
 
 
 @pytest.mark.parametrize("turn", range(2))
 @pytest.mark.parametrize("shape", SHAPES)
-def test_the_headline_the_roles_and_the_pill_agree_with_the_servers(shape, turn, monkeypatch):
-    monkeypatch.setattr(NodeClient, "call", call_in_virtual_time)
+def test_the_headline_the_roles_and_the_pill_agree_with_the_servers(shape, turn):
     choices = random.Random(f"{SEED} {shape} {turn}")
 
     @virtual_time(seed=SEED + turn)
     async def play():
         servers = SHAPES[shape]()
         async with servers:
-            watched = WatchedNodes(
-                lambda _: Credentials(),
-                members=lambda: servers.nodes,
-                timeline=servers.surroundings.timeline,
-                clock=servers.clock,
-            )
-            state = PageState(watched)
+            state = watch(servers)
             check(state, servers.nodes)
             for _ in range(8):
                 action = choose_action(choices, servers.nodes)
@@ -113,3 +134,36 @@ def test_the_headline_the_roles_and_the_pill_agree_with_the_servers(shape, turn,
                 check(state, servers.nodes)
 
     play()
+
+
+@pytest.mark.parametrize("version", [{}, {"valkey_version": "9.1"}], ids=["redis", "valkey"])
+@virtual_time
+async def test_a_forced_failover_is_not_told_as_an_election(version):
+    async with SentinelGroup(**version) as group:
+        state, sentinel = watch(group), group.sentinels[0]
+        await state.act({"action": "failover", "node": sentinel.address})
+        frames = await record_frames(state, 5)
+        told = list_sentences(state)
+        assert told[1] == f"{sentinel.address} starts a failover on request, without an election."
+        assert f"{group.primary.address} becomes a primary." in told
+        assert not re.search("vote|elect|again", " ".join(told[2:]))
+        assert {flight.kind for frame in frames for flight in frame["flights"]} == {"gossip"}
+
+        group.primary.kill()
+        await group.wait_ready()
+        assert any(text.endswith("is elected to lead the failover.") for text in list_sentences(state))
+
+
+@pytest.mark.parametrize("lost_sentinels", [0, 2])
+@virtual_time
+async def test_the_headline_names_the_sentinel_that_is_told_to_replace_a_dead_primary(lost_sentinels):
+    async with SentinelGroup(down_after_ms=30_000) as group:
+        state, primary = watch(group), group.primary
+        sentinel, *others = group.sentinels
+        for node in (primary, *others[:lost_sentinels]):
+            node.kill()
+        await state.act({"action": "failover", "node": sentinel.address})
+        headlines = [frame["reasons"][0]["text"] for frame in await record_frames(state, 5)]
+        expected = f"{primary.address} is down. The sentinel {sentinel.address} is carrying out a failover."
+        assert expected in headlines
+        assert not re.search("elect", " ".join(headlines))
