@@ -16,8 +16,8 @@ EventKind = Literal[
     "fault_began", "fault_ended", "request_hit", "expired_early", "endpoint_moved",
     "full_sync_began", "full_sync_ended", "keys_lost", "replicated_command_refused",
     "met", "forgot", "suspected", "marked_failed", "heard_again", "asked_for_votes", "voted",
-    "became_primary", "became_replica", "slots_gained", "slots_lost", "slot_migrating", "slot_importing",
-    "slot_closed", "cluster_down", "cluster_ok", "sentinel",
+    "failover_timed_out", "became_primary", "became_replica", "slots_gained", "slots_lost", "slot_migrating",
+    "slot_importing", "slot_closed", "cluster_down", "cluster_ok", "sentinel",
 ]  # fmt: skip
 """The keys of `KINDS`, for type checkers."""
 
@@ -85,6 +85,7 @@ KINDS: Final[dict[str, tuple[str, str]]] = {
     "heard_again": ("hears {peer} again", "It clears PFAIL or FAIL."),
     "asked_for_votes": ("asks for votes in epoch {epoch}", "A replica begins an election."),
     "voted": ("votes for a replica of {primary} in epoch {epoch}", "A primary grants its vote."),
+    "failover_timed_out": ("manual failover timed out", "A replica gives up after CLUSTER FAILOVER."),
     "became_primary": ("is a primary[, epoch {epoch}]", "A replica is promoted."),
     "became_replica": ("is a replica of {primary}", "A cluster node follows a new primary."),
     "slots_gained": ("owns slots {slots} now", "`slots` has at most 8 ranges; `slot_count` counts all."),

@@ -19,6 +19,7 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
     "heard_again": ("hears {peer} again", ""),
     "cluster_down": ("refuses clients with CLUSTERDOWN", "bad"),
     "cluster_ok": ("serves clients", "good"),
+    "failover_timed_out": ("gives up the manual failover: not promoted in time", "warn"),
     "became_primary": ("becomes a primary[, epoch {epoch}]", "good"),
     "became_replica": ("becomes a replica of {primary}", ""),
     "keys_lost": ("loses {counted_keys} in a full sync", "bad"),
@@ -37,6 +38,8 @@ _SENTENCES: Final[dict[str, tuple[str, Tone]]] = {
     "+switch-master": ("tells clients that {primary} is the primary", "good"),
     "-failover-abort-not-elected": ("gives up the failover for lack of votes", "warn"),
     "-failover-abort-no-good-slave": ("gives up the failover for lack of a fit replica", "warn"),
+    "-failover-abort-slave-timeout": ("gives up the failover: no promotion in time", "warn"),
+    "-failover-abort-master-timeout": ("gives up the failover: no time is left for the handover", "warn"),
     # Changes that no node reports: `changes.py` finds them in surveys.
     "partition_began": ("cuts off {nodes}", "bad"),
     "partition_ended": ("is over", ""),

@@ -33,6 +33,7 @@ class _View(NamedTuple):
     slots: bytes
     is_ok: bool
     candidate_epoch: int
+    is_in_manual_failover: bool
     migrating: dict[int, str]
     importing: dict[int, str]
 
@@ -65,6 +66,8 @@ class ClusterWatch:
             yield "became_replica", {"primary": new.primary}
         elif old.primary and not new.primary:
             yield "became_primary", {"epoch": self._state.myself.config_epoch}
+        elif new.primary and old.is_in_manual_failover and not new.is_in_manual_failover:
+            yield "failover_timed_out", {}
         yield from _diff_slots(old.slots, new.slots)
         yield from _diff_open_slots("slot_migrating", old.migrating, new.migrating)
         yield from _diff_open_slots("slot_importing", old.importing, new.importing)
@@ -82,6 +85,7 @@ def _make_fingerprint(state: ClusterState, *, with_slots: bool) -> tuple[object,
         state.myself.primary,
         state.ok,
         state.candidacy.is_asked and state.candidacy.epoch,
+        state.manual_failover is None,
         with_slots and (bytes(state.myself.slots), state.migrating_to.copy(), state.importing_from.copy()),
     )
 
@@ -97,6 +101,7 @@ def _capture_view(state: ClusterState) -> _View:
         bytes(me.slots),
         state.ok,
         state.candidacy.epoch if state.candidacy.is_asked else 0,
+        state.manual_failover is not None,
         {slot: format_address(node) for slot, node in state.migrating_to.items()},
         {slot: format_address(node) for slot, node in state.importing_from.items()},
     )

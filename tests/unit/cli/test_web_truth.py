@@ -167,3 +167,31 @@ async def test_the_headline_names_the_sentinel_that_is_told_to_replace_a_dead_pr
         expected = f"{primary.address} is down. The sentinel {sentinel.address} is carrying out a failover."
         assert expected in headlines
         assert not re.search("elect", " ".join(headlines))
+
+
+@virtual_time
+async def test_a_manual_failover_that_times_out_says_so():
+    async with Cluster(node_timeout_ms=60_000) as cluster:
+        state, primary, replica = watch(cluster), cluster.nodes[0], cluster.nodes[3]
+        outcome = f"{replica.address} gives up the manual failover: not promoted in time."
+        primary.pause()
+        await state.act({"action": "failover", "node": replica.address})
+        await record_frames(state, 6)
+        assert list_sentences(state)[-2:] == [f"Promote {replica.address}", outcome]
+
+        primary.resume()
+        await state.act({"action": "failover", "node": replica.address})
+        await record_frames(state, 6)
+        assert replica.run("ROLE")[0] == b"master"
+        assert [text for text in list_sentences(state) if "gives up" in text] == [outcome]
+
+
+@virtual_time
+async def test_a_forced_failover_that_times_out_says_so():
+    async with SentinelGroup(replicas=1, down_after_ms=60_000) as group:
+        state, sentinel = watch(group), group.sentinels[0]
+        sentinel.run("SENTINEL", "SET", "mymaster", "failover-timeout", 2000)
+        group.replicas[0].pause()
+        await state.act({"action": "failover", "node": sentinel.address})
+        await record_frames(state, 4)
+        assert list_sentences(state)[-1] == f"{sentinel.address} gives up the failover: no promotion in time."
