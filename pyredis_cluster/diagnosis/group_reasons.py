@@ -50,6 +50,8 @@ def group_reasons(outlook: Outlook) -> Iterator[Reason]:
                 if outlook.voters:
                     text += f" The sentinels have chosen {name}, so the other's writes will be lost."
                 yield Reason("two-views", "bad", text)
+        if outlook.voters and (shortage := _describe_shortage(outlook)):
+            yield Reason("too-few-sentinels", "warn", f"No failover is possible: {shortage}.")
 
 
 def _missing_primary(outlook: Outlook, primary: Belief, leader: Facts | None) -> Reason:
@@ -117,17 +119,25 @@ def _no_vote(outlook: Outlook, primary: Belief, lead: str) -> Reason | None:
     if not outlook.voters:
         remedy = _promotion_remedy(outlook, primary)
         return Reason("no-sentinel", "bad", f"{lead} without sentinels nothing replaces it.", remedy)
+    shortage = _describe_shortage(outlook)
+    if not shortage:
+        return None
+    text = f"No failover: {shortage}."
+    remedy = "Bring a sentinel back, or send SENTINEL FAILOVER to one."
+    return Reason("no-majority", "bad", text, guard_remedy(outlook.survey, [primary], remedy))
+
+
+def _describe_shortage(outlook: Outlook) -> str:
+    """A clause that says how many sentinels can vote, and how many are needed. Empty if there are enough."""
     quorum = outlook.viewer.rules.quorum
     needed = max(quorum, outlook.needed)
     if len(outlook.able_voters) >= needed:
-        return None
+        return ""
     rule = "the quorum" if quorum >= outlook.needed else "a majority"
-    text = (
-        f"No failover: {len(outlook.able_voters)} of {counted(len(outlook.voters), 'sentinel')} can vote, and"
-        f" {needed} {agreeing(needed, 'is', 'are')} needed ({rule})."
+    return (
+        f"{len(outlook.able_voters)} of {counted(len(outlook.voters), 'sentinel')} can vote, and"
+        f" {needed} {agreeing(needed, 'is', 'are')} needed ({rule})"
     )
-    remedy = "Bring a sentinel back, or send SENTINEL FAILOVER to one."
-    return Reason("no-majority", "bad", text, guard_remedy(outlook.survey, [primary], remedy))
 
 
 def _no_candidate(outlook: Outlook, primary: Belief, lead: str) -> Reason | None:

@@ -86,6 +86,15 @@ def test_the_pill_is_red_beside_a_red_headline(browser, tmp_path):
         expect(user.pill).to_have_text("cluster in trouble")
 
 
+def test_the_pill_warns_if_the_sentinels_cannot_fail_over(browser, tmp_path):
+    with user_of_up(browser, tmp_path, *SENTINELS) as user:
+        user.do(3, "Kill")
+        user.do(4, "Kill")
+        expect(user.reason).to_contain_text("No failover is possible: 1 of 3 sentinels can vote")
+        expect(user.pill).to_have_text("primary ok, no failover")
+        expect(user.pill).to_have_class("pill warn")
+
+
 def test_a_suspended_process_makes_the_page_stale(browser, tmp_path):
     with (
         with_page(tmp_path, "up", "--port", "auto") as (process, told),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from pyredis_cluster.cli.web.own_view import describe_view
@@ -49,7 +49,7 @@ class FrameBuilder:
             "hasSeveralVersions": len({node.title for node in survey.nodes if node.title}) > 1,
             "isCluster": self._is_cluster,
             "isOk": survey.viewer is not None and survey.viewer.is_ok,
-            "state": _name_state(survey, found[0]),
+            "state": _name_state(survey, found, beliefs.values()),
             "epoch": outlook.viewer.epoch,
             "view": describe_view(survey, selected_node, beliefs) if selected_node is not None else None,
             "reasons": [reason._asdict() for reason in found[:_MAX_LISTED]],
@@ -64,15 +64,20 @@ class FrameBuilder:
         }
 
 
-def _name_state(survey: Survey, headline: Reason) -> Json:
+def _name_state(survey: Survey, found: Sequence[Reason], beliefs: Iterable[Belief]) -> Json:
     """Return the text and the tone of the pill, which is red whenever the headline is."""
     if survey.viewer is None:
         return {"text": "no answer", "tone": "bad"}
     subject = "cluster" if survey.is_cluster else "primary"
     if survey.is_cluster and not survey.viewer.is_ok:
         return {"text": "cluster down", "tone": "bad"}
-    if headline.level == "bad":
+    if found[0].level == "bad":
         return {"text": f"{subject} in trouble", "tone": "bad"}
+    # Once no sentinel is running, only `beliefs` still says that there are any.
+    has_sentinels = any(belief.role == "sentinel" for belief in beliefs)
+    has_lost_all = has_sentinels and all(node.role != "sentinel" for node in survey.running)
+    if has_lost_all or any(reason.code == "too-few-sentinels" for reason in found):
+        return {"text": "primary ok, no failover", "tone": "warn"}
     return {"text": f"{subject} ok", "tone": "good"}
 
 

@@ -195,3 +195,29 @@ async def test_a_forced_failover_that_times_out_says_so():
         await state.act({"action": "failover", "node": sentinel.address})
         await record_frames(state, 4)
         assert list_sentences(state)[-1] == f"{sentinel.address} gives up the failover: no promotion in time."
+
+
+@pytest.mark.parametrize(
+    ("quorum", "lost", "headline"),
+    [
+        (2, 2, "No failover is possible: 1 of 3 sentinels can vote, and 2 are needed (the quorum)."),
+        (3, 1, "No failover is possible: 2 of 3 sentinels can vote, and 3 are needed (the quorum)."),
+        (1, 2, "No failover is possible: 1 of 3 sentinels can vote, and 2 are needed (a majority)."),
+        (2, 3, "are down."),
+    ],
+)
+@virtual_time
+async def test_the_pill_warns_while_too_few_sentinels_are_left(quorum, lost, headline):
+    async with SentinelGroup(quorum=quorum) as group:
+        state = watch(group)
+        await record_frames(state, 1)
+        for sentinel in group.sentinels[:lost]:
+            sentinel.kill()
+        *_, frame = await record_frames(state, 1)
+        assert frame["state"] == {"text": "primary ok, no failover", "tone": "warn"}
+        assert frame["reasons"][0]["text"].endswith(headline)
+
+        for sentinel in group.sentinels[: max(lost - 1, 1)]:
+            await sentinel.start()
+        *_, frame = await record_frames(state, 5)
+        assert frame["state"] == {"text": "primary ok", "tone": "good"}
