@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING, Any
 
 from pyredis_cluster.scripting.flags import ScriptFlag
 
 if TYPE_CHECKING:
     from pyredis_cluster.scripting.interpreter import Interpreter
-
-_may_repeat = re.compile(rb"while|for|repeat|function|load|_G|env").search
-"""Searches Lua source for words that allow loops or recursion.
-
-`_G` and `getfenv` count because a script can reach `loadstring` through them with a computed name.
-"""
 
 
 class Code:
@@ -48,6 +41,7 @@ class Code:
         function: Any,
         *,
         is_eval: bool,
+        is_brief: bool = False,
         description: bytes | None = None,
     ) -> None:
         self.name = name
@@ -60,7 +54,7 @@ class Code:
         self.start = interpreter.run_script if is_eval else interpreter.run_function
         """The Lua function that calls `function` with keys and arguments."""
         self.is_eval = is_eval
-        self.is_brief = is_eval and _may_repeat(source) is None
+        self.is_brief = is_brief
         """Whether this is an EVAL script that cannot loop or recurse, and so cannot run for long."""
         self.is_compatible = ScriptFlag.COMPATIBLE in flags
         """Whether the script does not begin with a `#!` line, like scripts before Redis 7."""

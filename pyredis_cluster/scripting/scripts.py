@@ -9,6 +9,7 @@ from pyredis_cluster.execution.memory.tally import Share, Tally
 from pyredis_cluster.keyspace.types.sizes import string_bytes
 from pyredis_cluster.protocol.errors import CommandError
 from pyredis_cluster.scripting.api import sha1hex
+from pyredis_cluster.scripting.brevity import is_brief
 from pyredis_cluster.scripting.code import Code
 from pyredis_cluster.scripting.flags import ScriptFlag, split_shebang
 from pyredis_cluster.version import has
@@ -56,7 +57,9 @@ class Scripts:
             if self.interpreter is None:
                 self.interpreter = self._take_interpreter()
             function = self.interpreter.compile(body)
-            script = self.known[sha] = Code(sha, source, flags, self.interpreter, function, is_eval=True)
+            script = self.known[sha] = Code(
+                sha, source, flags, self.interpreter, function, is_eval=True, is_brief=is_brief(body)
+            )
             self._count_memory(source, 1)
         return script
 
