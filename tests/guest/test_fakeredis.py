@@ -96,14 +96,16 @@ def test_the_adapter_starts_its_first_server_while_sockets_are_forbidden(pyteste
     run(pytester, OPTION).assert_outcomes(passed=1)
 
 
-def test_a_bug_finder_says_that_it_needs_the_forbidden_socket(pytester):
-    pytester.makepyfile("""
+@pytest.mark.parametrize("call", ['FakeRedis().incr("k")', 'runner.run(FakeAsyncRedis().incr("k"))'])
+def test_a_bug_finder_says_that_it_needs_the_forbidden_socket(pytester, call):
+    pytester.makepyfile(f"""
+        import asyncio
         from unittest import mock
-        import fakeredis
+        from fakeredis import FakeAsyncRedis, FakeRedis
 
         def test():
-            with mock.patch("socket.socket", side_effect=AssertionError):
-                fakeredis.FakeRedis().incr("k")
+            with asyncio.Runner() as runner, mock.patch("socket.socket", side_effect=AssertionError):
+                {call}
     """)
     result = run(pytester, OPTION, "--redis-find-bugs")
     result.stdout.fnmatch_lines(["*A forked child and a bug finder need a real socket."])

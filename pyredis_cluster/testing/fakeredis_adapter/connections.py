@@ -13,7 +13,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final
 from weakref import WeakKeyDictionary
 
 from pyredis_cluster.testing.fakeredis_adapter.backend import needs_packets
-from pyredis_cluster.testing.fakeredis_adapter.servers import FakeServer, get_or_create_server, unsupported
+from pyredis_cluster.testing.fakeredis_adapter.servers import (
+    FakeServer,
+    create_socket,
+    get_or_create_server,
+    unsupported,
+)
 from pyredis_cluster.testing.fakeredis_adapter.sockets import MemorySocket, MemoryStream, NoFileError
 from pyredis_cluster.testing.loop_thread import SHARED
 
@@ -206,6 +211,7 @@ class AsyncConnection(_Connection):
         if (sock := self._connect_in_memory()) is not None:
             self._reader = self._writer = MemoryStream(sock)
             return
+        create_socket().close()  # If sockets are forbidden, asyncio's error would not say why one is needed.
         opening = asyncio.streams.open_connection(*self._backend.listen())
         self._reader, self._writer = await asyncio.tasks.wait_for(opening, self.socket_connect_timeout)
         self._stream_loop = asyncio.events.get_running_loop()

@@ -34,6 +34,15 @@ def unsupported(feature: str) -> str:
     return f"--redis-replace-fakeredis does not support {feature}"
 
 
+def create_socket() -> socket.socket:
+    """Return a TCP socket. If the test forbids that, its error gets a note that says why one is needed."""
+    try:
+        return socket.socket()
+    except Exception as error:
+        error.add_note(f"A forked child and a bug finder need a real socket.{advise_on_sockets(error)}")
+        raise
+
+
 class Servers:
     """Keeps a `Backend` for each `FakeServer`, and releases it after the `FakeServer` is freed.
 
@@ -188,11 +197,7 @@ class FakeServer:
     def _open_socket(self, timeout_s: float | None = None) -> socket.socket:
         """Open a TCP connection to the server without `getaddrinfo`, which tests patch. Raises OSError."""
         address = self._backend.listen()
-        try:
-            sock = socket.socket()
-        except Exception as error:
-            error.add_note(f"A forked child and a bug finder need a real socket.{advise_on_sockets(error)}")
-            raise
+        sock = create_socket()
         try:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             sock.settimeout(timeout_s)
