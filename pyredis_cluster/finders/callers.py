@@ -9,7 +9,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyredis_cluster.deployment.local_client import InternalClient, LocalClient
-from pyredis_cluster.finders.pipelines import Pipeline, find_pipeline
+from pyredis_cluster.finders.pipelines import Pipeline, find_blocked_methods, find_pipeline
 from pyredis_cluster.finders.project import PROJECT, Role, SourceLocation
 from pyredis_cluster.finders.senders import find_connections, find_sender_stacks
 from pyredis_cluster.finders.stacks import Stack
@@ -60,6 +60,8 @@ class Caller(NamedTuple):
     has_keepalive: bool = False
     pipeline: Pipeline | None = None
     """The pipeline of redis-py or valkey-py that has sent the request, if one has."""
+    blocked_methods: Sequence[str] = ()
+    """The methods that the cluster pipelines of the libraries in the sender's process refuse."""
 
     @property
     def location(self) -> SourceLocation | None:
@@ -160,7 +162,8 @@ def _describe_caller(stack: Stack) -> Caller:
         path=tuple(map(SourceLocation.from_frame, _frames_from_test_to(source, frames))),
         in_packages=tuple(map(SourceLocation.from_frame, reversed(package_frames))),
         wrapper=_find_wrapper(wrapper_frames, source),
-        pipeline=find_pipeline(stack, [frames[0], source]),
+        pipeline=find_pipeline(stack, frames),
+        blocked_methods=find_blocked_methods(),
     )
     return _add_connection_settings(caller, stack)
 

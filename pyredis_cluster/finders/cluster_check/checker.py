@@ -18,7 +18,7 @@ from pyredis_cluster.finders.cluster_check import of_service, rules, violations
 from pyredis_cluster.finders.cluster_check.advice import choose_advice
 from pyredis_cluster.finders.cluster_check.allow_list import AllowList
 from pyredis_cluster.finders.cluster_check.findings import Finding, Findings, add_caller, slots_by_key
-from pyredis_cluster.finders.cluster_check.pipelined_scripts import PipelinedScripts, digest_of
+from pyredis_cluster.finders.cluster_check.pipelined_commands import PipelinedCommands, digest_of
 from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.finders.cluster_check.slot_distribution import SlotDistribution
 from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
@@ -75,7 +75,7 @@ class Checker:
         self._locate = locate
         self._requested_scripts: set[bytes] = set()
         """The SHA-1 digests that clients have passed to EVALSHA or SCRIPT EXISTS."""
-        self._pipelined_scripts = PipelinedScripts(self._find_caller)
+        self._pipelined_commands = PipelinedCommands(self._find_caller)
         self._always_allowed = allowed
         self._allowed = allowed
         self._test = ""
@@ -97,7 +97,7 @@ class Checker:
         self._shard_coverage = {}
         self._recent_callers = {}
         self._recent_violations = {}
-        self._pipelined_scripts.begin_test()
+        self._pipelined_commands.begin_test()
         self._test = test
         self._allowed = AllowList(self._always_allowed.entries + allowed.entries)
 
@@ -125,7 +125,7 @@ class Checker:
         found_violations = []
         if self._checks_cluster_rules:
             found_violations = violations.check_request(session, entry, argv, keys)
-            if rule := self._pipelined_scripts.find_broken_rule(session, command, argv):
+            if rule := self._pipelined_commands.find_broken_rule(session, entry, argv):
                 found_violations.append(violations.Violation(rule, command, keys[:1], [argv]))
         # The check fails if it has counted no request. A client's handshake alone must not make it pass.
         is_counted = bool(keys or found_violations)

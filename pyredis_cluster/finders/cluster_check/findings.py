@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from pyredis_cluster.deployment.events.request_texts import word_text
 from pyredis_cluster.finders.callers import Caller
-from pyredis_cluster.finders.cluster_check.rules import RULES
+from pyredis_cluster.finders.cluster_check.rules import PIPELINED_COMMAND, RULES
 from pyredis_cluster.protocol.slots import key_slot
 
 _MAX_SHAPES: Final = 4
@@ -183,10 +183,10 @@ class _LineKey(NamedTuple):
 def _line_keys(finding: Finding) -> list[_LineKey]:
     """Return a grouping key for each line of a finding: the rule and the line.
 
-    For a rule of a managed service, the key also has the command.
+    For a rule of a managed service or about pipelines, the key also has the command.
     """
-    # One line may send several commands that a service refuses, each with its own fix.
-    command = finding.command if finding.source else ""
+    # One line may send several commands that are refused, each with its own fix.
+    command = finding.command if finding.source or finding.rule == PIPELINED_COMMAND.name else ""
     return [_LineKey(finding.rule, command, line) for line in finding.lines]
 
 

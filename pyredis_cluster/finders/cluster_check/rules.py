@@ -70,13 +70,13 @@ STANDALONE_ONLY: Final = Rule(
     "Remove the flag no-cluster from the script. Change roles with CLUSTER REPLICATE and CLUSTER FAILOVER.",
     details="This covers REPLICAOF, SLAVEOF, FAILOVER, and scripts and functions with the `no-cluster` flag.",
 )
-PIPELINED_SCRIPT: Final = Rule(
-    "pipelined_script",
+PIPELINED_COMMAND: Final = Rule(
+    "pipelined_command",
     True,
-    "runs a script in a pipeline in a way that fails with the cluster client of redis-py or valkey-py",
-    'Call the script outside of the pipeline, or queue it with pipeline.execute_command("EVAL", ...).',
-    details="This covers registered scripts, `evalsha()` and `eval()`. Which of them fail depends on "
-    "[the library's version](../tasks/cluster-check.md#scripts-in-pipelines).",
+    "is in a pipeline, where it fails with the cluster client of redis-py or valkey-py",
+    "Call it outside of the pipeline, or queue it with pipeline.execute_command(...).",
+    details="This covers scripts, and methods such as `mget()`, `publish()` and `rename()`. Which of them "
+    "fail depends on [the library's version](../tasks/cluster-check.md#pipelines).",
 )
 ONE_NODE: Final = Rule(
     "one_node",
@@ -176,7 +176,8 @@ SET_UP: Final = Rule(
 RULES: Final = {
     rule.name: rule
     for rule in (
-        *(CROSS_SLOT, TRANSACTION, UNDECLARED_KEY, DATABASE, SORT_PATTERN, STANDALONE_ONLY, PIPELINED_SCRIPT),
+        *(CROSS_SLOT, TRANSACTION, UNDECLARED_KEY, DATABASE, SORT_PATTERN, STANDALONE_ONLY),
+        PIPELINED_COMMAND,
         *(REFUSED_COMMAND, REFUSED_IN_SCRIPT, KEYLESS_SCRIPT, TOO_MANY_ARGUMENTS),
         *(NEWER_COMMAND, NEWER_ARGUMENT, FIXED_SETTING, NO_KEYSPACE_EVENTS),
         *(ONE_NODE, KEYSPACE_EVENTS, SPLIT, HOT_SLOT, EMPTY_TAG, SET_UP),

@@ -61,7 +61,7 @@ def queue_source_of_script(client, pipeline):
     pipeline.execute_command("EVAL", COUNT, 1, "hits:ann", "now")
 
 
-@planted("pipelined_script", queue_registered_script, queue_source_of_script)
+@planted("pipelined_command", queue_registered_script, queue_source_of_script)
 def count_and_expire_together(servers, queue_script):
     client = servers.client()
     pipeline = client.pipeline()

@@ -87,5 +87,6 @@ def waiting_for_a_lock(servers, subscribe):
     with client.pubsub() as subscription:
         subscribe(subscription)
         assert subscription.get_message(timeout=5)["type"] == "subscribe"
-        client.pipeline().delete("lock").publish("unlocked", "lock").execute()
+        client.delete("lock")
+        client.publish("unlocked", "lock")
         assert subscription.get_message(timeout=5)["data"] == b"lock"

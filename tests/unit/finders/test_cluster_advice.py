@@ -27,7 +27,7 @@ def libraries_in(text):
 
 def test_only_a_rule_about_a_library_names_it():
     naming = [name for name, rule in RULES.items() if libraries_in(rule.problem + rule.advice)]
-    assert naming == ["pipelined_script"]
+    assert naming == ["pipelined_command"]
 
 
 @pytest.mark.parametrize(
