@@ -142,6 +142,26 @@ def test_the_report_of_a_failed_test_shows_the_events_log_and_state_of_its_clust
     result.stdout.fnmatch_lines(["*test_fails_with_its_own*", "*- Cluster events -*", "*TRYAGAIN later*"])
 
 
+def test_a_teardown_that_fails_after_the_servers_have_stopped_is_reported(pytester):
+    result = outcomes(
+        pytester,
+        """
+        import pytest
+
+        @pytest.fixture
+        def broken():
+            yield
+            raise ValueError("in the teardown")
+
+        @pytest.mark.redis_server(redis_version="8.4")
+        def test(broken, redis_server):
+            pass
+        """,
+    )
+    result.assert_outcomes(passed=1, errors=1)
+    result.stdout.fnmatch_lines(["*ValueError: in the teardown"])
+
+
 @pytest.mark.level(3)
 def test_tests_that_use_the_redis_cluster_fixture_pass_in_xdist_workers(pytester: pytest.Pytester) -> None:
     result = outcomes(
