@@ -87,7 +87,7 @@ def test_commands_of_scripts_and_transactions_are_shown_as_such(redis_server):
         ("script", "NOSUCH", "(error)"),
         ("script", "INCR", "2"),
         ("multi", "EVAL", "2"),
-        ("request", "EXEC", "[OK, 2]"),
+        ("request", "EXEC", "[...] ("),
     ]
 
 
@@ -293,6 +293,11 @@ def test_any_pattern_finds_a_key_whose_letters_stay_readable(redis_server, patte
         "AUHT secret",
         "ACL SETUSR ann >secret",
         "CONFIG SETT masterauth secret",
+        "CONFIG SET masterauht secret",
+        "CONFIG SET masterauth=secret",
+        "HELLO 3 secret",
+        "HELLO 3 AUHT user secret",
+        "MIGRATE 127.0.0.1 1 missing 0 1 AUHT secret",
     ],
 )
 def test_passwords_are_hidden_even_in_refused_requests(words):
@@ -301,8 +306,15 @@ def test_passwords_are_hidden_even_in_refused_requests(words):
         config["rename-command"] = "CONFIG secret-name"
     with Server(config=config) as server, recorded(server) as (client, traffic):
         client.call(*words.split())
+        assert "secret" not in server.story
     (line,) = traffic.lines()
     assert "secret" not in str(line.as_dict())
+
+
+def test_the_reply_of_a_transaction_does_not_repeat_a_password():
+    with Server(config={"masterauth": "secret"}) as server, recorded(server) as (client, traffic):
+        client.pipeline([("MULTI",), ("CONFIG", "GET", "masterauth"), ("EXEC",)])
+    assert [line.reply for line in traffic.lines()] == ["OK", "(redacted)", "[...] (1 item)"]
 
 
 def test_the_timeline_does_not_repeat_a_mistyped_password(redis_server):

@@ -18,6 +18,8 @@ _MOST_WORDS: Final = 12
 _MOST_KEYS: Final = 4
 _HOUSEKEEPING_GROUPS: Final = frozenset({"connection", "cluster", "sentinel", "server"})
 _needs_no_quotes = re.compile(rb"[!#-&(-\[\]-~]+").fullmatch
+_QUOTED_SECRETS: Final = re.compile(r", with args beginning with:.*|(?<=USER modifier| HELLO option) '.*")
+"""In the errors of ACL SETUSER, HELLO and an unknown command, which may be a mistyped AUTH."""
 _TAG: Final = re.compile(rb"\{[^}]+\}")
 _NAMESPACE: Final = re.compile(rb"(?:\{\*\}[:./|]?)?+[^:./|]*[:./|]")
 _DJANGO_VERSION: Final = re.compile(rb":\d+:")
@@ -42,9 +44,9 @@ def _format_words(argv: list[bytes]) -> str:
     return text if len(argv) <= _MOST_WORDS else text + " ..."
 
 
-def without_unknown_arguments(error: str) -> str:
-    """Cut the arguments off the error for an unknown command, which may be a mistyped AUTH."""
-    return error.partition(", with args beginning with:")[0]
+def without_quoted_secrets(error: str) -> str:
+    """Cut an error before it quotes arguments that may be passwords."""
+    return _QUOTED_SECRETS.sub("", error)
 
 
 def pick_one_key_per_slot(keys: Iterable[bytes]) -> list[bytes]:

@@ -12,7 +12,7 @@ from pyredis_cluster.deployment.events.request_texts import (
     command_text,
     format_keys_with_slots,
     pick_one_key_per_slot,
-    without_unknown_arguments,
+    without_quoted_secrets,
     word_text,
 )
 from pyredis_cluster.diagnosis.event_kinds import EventKind, Fields, text_of
@@ -193,9 +193,7 @@ class NodeObserver:
         name = command_text(entry.command.name) if entry is not None else "unknown command"
         cross_slot_fields, self._cross_slot_fields = self._cross_slot_fields, {}
         code = error.code.decode("utf-8", "replace")
-        message = without_unknown_arguments(str(error))
-        if name == "ACL SETUSER":  # Its error quotes a rule, which may be a password.
-            message = message.partition(" '")[0]
+        message = without_quoted_secrets(str(error))
         self.happened("error_reply", command=name, code=code, message=message, **cross_slot_fields)
 
     def replicated_command_failed(self, name: str, request: list[bytes], error: CommandError) -> None:

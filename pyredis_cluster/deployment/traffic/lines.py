@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
 from pyredis_cluster.config.directives import is_sensitive
-from pyredis_cluster.deployment.events.request_texts import command_text, without_unknown_arguments
+from pyredis_cluster.deployment.events.request_texts import command_text, without_quoted_secrets
 from pyredis_cluster.deployment.traffic.texts import reply_text, word_text
 from pyredis_cluster.diagnosis.wording import counted
 from pyredis_cluster.execution.declarations.command import Command
 from pyredis_cluster.execution.monitoring.notes import MOST_WORD_BYTES, REQUEST_KINDS, Chunk, Note, Sender
 from pyredis_cluster.execution.monitoring.redaction import REDACTED
 from pyredis_cluster.printable import printable
-from pyredis_cluster.version import Version
 
 _MOST_SHOWN_WORDS: Final = 12
 _MOST_SHOWN_KEYS: Final = 5
 _WITH_SECRET_REPLIES: Final = frozenset({b"config", b"acl"})
-_WITH_SECRETS: Final = _WITH_SECRET_REPLIES | {b"auth", b"hello", b"migrate", b"sentinel"}
-_QUOTED: Final = re.compile(rb"'.*")
-"""The end of an error that repeats some arguments."""
+_WITH_SUBCOMMANDS: Final = _WITH_SECRET_REPLIES | {b"sentinel"}
+_WITH_SECRETS: Final = _WITH_SUBCOMMANDS | {b"auth", b"hello", b"migrate"}
 _BEFORE_SECRETS: Final = frozenset({b"auth", b"auth2", b"auth-pass", b"sentinel-pass", b"setuser"})
 _PREFIXES: Final = {"multi": "in MULTI: ", "discarded": "in MULTI: ", "script": "in script: "}
 _KEY_TEXTS: Final = {
@@ -137,7 +134,7 @@ def make_line(found: Found) -> TrafficLine:
     if not is_request(note):
         return TrafficLine(*common, names, _describe_keys(note, keys))
     command = command_text(found.command.name if found.command else word_text(note.words[0]))
-    reply = _describe_reply(note, found.chunk.version)
+    reply = _describe_reply(note)
     error = reply.removeprefix("(error) ") if find_error(note) else ""
     duration_ms = max(note.elapsed_ns, 0) / 1e6
     return TrafficLine(*common, names, _describe_request(found), command, duration_ms, reply, error)
@@ -155,9 +152,7 @@ def _describe_keys(note: Note, keys: Sequence[bytes]) -> str:
 
 
 def _describe_request(found: Found) -> str:
-    words = _hide_secrets(list(found.note.words), found.chunk.version)
-    if find_error(found.note):
-        words = _hide_unknown_arguments(words, found.command)
+    words = _hide_secrets(found)
     shown = words[:_MOST_SHOWN_WORDS]
     texts = [word_text(word, MOST_WORD_BYTES) if word in found.keys else word_text(word) for word in shown]
     if len(words) > len(shown):
@@ -166,30 +161,30 @@ def _describe_request(found: Found) -> str:
     return " ".join(texts)
 
 
-def _hide_secrets(words: list[bytes], version: Version) -> list[bytes]:
-    """Hide what MONITOR hides, also in the malformed requests that it never shows."""
-    if words[0].lower() in _WITH_SECRETS:
+def _hide_secrets(found: Found) -> list[bytes]:
+    """Return the words of a request up to the first one that may be a password."""
+    words = list(found.note.words)
+    may_have_secrets = words[0].lower() in _WITH_SECRETS
+    if find_error(found.note) and (may_have_secrets or found.command is None):
+        # After a typing error, any argument may be the password.
+        has_subcommand = words[0].lower() in _WITH_SUBCOMMANDS
+        name = words[:2] if has_subcommand else words[:1]
+        return words if name == words else [*name, REDACTED]
+    if may_have_secrets:
         for index, word in enumerate(words[:-1]):
-            if word.lower() in _BEFORE_SECRETS or is_sensitive(word, version):
+            if word.lower() in _BEFORE_SECRETS or is_sensitive(word, found.chunk.version):
                 return [*words[: index + 1], REDACTED]
     return words
 
 
-def _hide_unknown_arguments(words: list[bytes], command: Command | None) -> list[bytes]:
-    """Keep only the name of an unknown command or subcommand. It may be a mistyped AUTH or ACL SETUSER."""
-    if command is not None and not command.subcommands:
-        return words
-    name = words[:1] if command is None else words[:2]
-    return name if name == words else [*name, REDACTED]
-
-
-def _describe_reply(note: Note, version: Version) -> str:
+def _describe_reply(note: Note) -> str:
     if note.kind == "discarded":
         return "(not run)"
-    wire, words = b"".join(note.reply), list(note.words)
-    if words[0].lower() in _WITH_SECRET_REPLIES and wire[:1] not in b"+-:":
+    wire, name = b"".join(note.reply), note.words[0].lower()
+    if find_error(note):
+        return without_quoted_secrets(reply_text(wire))
+    if name in _WITH_SECRET_REPLIES and wire[:1] not in b"+:":
         return REDACTED.decode()
-    if find_error(note) and _hide_secrets(words, version) != words:
-        wire = _QUOTED.sub(REDACTED, wire)
-    text = reply_text(wire)
-    return without_unknown_arguments(text) if find_error(note) else text
+    if name == b"exec":  # Its replies are in the lines of their commands, unless they are secret.
+        wire = b"".join(wire.splitlines(keepends=True)[:1])
+    return reply_text(wire)
