@@ -24,7 +24,7 @@ import struct
 from dataclasses import dataclass
 from functools import lru_cache
 
-MOVE, GETUPVAL, GETGLOBAL, GETTABLE, SETGLOBAL, SETTABLE = 0, 4, 5, 6, 7, 9
+MOVE, GETUPVAL, GETGLOBAL, GETTABLE, SETGLOBAL, SETTABLE, SELF = 0, 4, 5, 6, 7, 9, 11
 CALL, TAILCALL, CLOSURE = 28, 29, 36
 
 WITHOUT_RESULT = frozenset((7, 8, 9, 22, 23, 24, 25, 26, 29, 30, 34, 35))
@@ -183,7 +183,7 @@ def _calls_own(function: Function, index: int, own_names: set[bytes | None]) -> 
         return False
     if instruction.opcode == GETGLOBAL:
         return function.constants[instruction.b << 9 | instruction.c] in own_names
-    if instruction.opcode == GETTABLE:
+    if instruction.opcode in (GETTABLE, SELF):
         return (
             instruction.c >= FIRST_CONSTANT
             and function.constants[instruction.c - FIRST_CONSTANT] in own_names

@@ -52,6 +52,7 @@ def test_a_library_function_sees_where_it_is_called(run, script, name):
         "local function count(n) BODY count(n - 1) end return count(100000)",
         "local count; count = function(n) BODY count(n - 1) end return count(100000)",
         "local M = {} function M.count(n) BODY M.count(n - 1) end return M.count(100000)",
+        "local M = {} function M:count(n) BODY self:count(n - 1) end return M:count(100000)",
         "function count(n) BODY count(n - 1) end return count(100000)",
         "local function f(n) local function g(n) BODY f(n - 1) end BODY g(n - 1) end return f(9^5)",
     ],
