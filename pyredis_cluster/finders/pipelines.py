@@ -20,6 +20,8 @@ _MAX_FRAMES: Final = 4
 """The number of the application's innermost functions in which to look for calls of a pipeline's methods."""
 _DELEGATING_METHODS: Final = {"sort_ro": "sort", "scan_iter": "scan", "client_list_iter": "client_list"}
 """Methods that call another method, and are refused if that one is."""
+FOR_ONE_KEY: Final = frozenset({"delete", "unlink"})
+"""Methods that a cluster pipeline refuses only for several keys."""
 
 
 class Pipeline(NamedTuple):
@@ -47,9 +49,7 @@ def find_pipeline(stack: Stack, calling_frames: Stack) -> Pipeline | None:
         pipeline: Any = frame.f_locals.get("self")
         if not hasattr(pipeline, "scripts"):
             continue
-        refused = set(_method_names(_blocked_commands(library)))
-        if ".asyncio." not in frame.f_globals["__name__"]:
-            refused.add("eval")  # It is not in the list, but raises an error too.
+        refused = _refused_methods(pipeline, library, is_async=".asyncio." in frame.f_globals["__name__"])
         queued = {arguments[0] for arguments, _ in list(pipeline.command_stack)}
         called = set()
         if pipeline.watching or not refused.isdisjoint(map(method_name, queued)):
@@ -60,6 +60,21 @@ def find_pipeline(stack: Stack, calling_frames: Stack) -> Pipeline | None:
             cluster_refuses_evalsha="evalsha" in refused,
         )
     return None
+
+
+def _refused_methods(pipeline: Any, library: str, *, is_async: bool) -> set[str]:
+    """Return the methods that the cluster's counterpart of a pipeline refuses. Not all are in its list."""
+    refused = set(_method_names(_blocked_commands(library)))
+    cluster_module = sys.modules.get(f"{library}.asyncio.cluster" if is_async else f"{library}.cluster")
+    has_transactions = hasattr(cluster_module, "TransactionStrategy")
+    if is_async:
+        if has_transactions and not (pipeline.is_transaction or pipeline.explicit_transaction):
+            refused.add("unlink")
+    else:
+        refused.add("eval")
+        if not (has_transactions and (pipeline.transaction or pipeline.explicit_transaction)):
+            refused.update(FOR_ONE_KEY)
+    return refused
 
 
 def find_blocked_methods() -> Sequence[str]:
@@ -80,7 +95,8 @@ def _method_names(commands: tuple[str, ...]) -> Sequence[str]:
 def method_name(command: object) -> str:
     """Return the name of the method for a command: `config_get` for `CONFIG GET` or `config|get`."""
     name = command.decode("latin-1") if isinstance(command, bytes) else str(command)
-    return name.lower().replace(" ", "_").replace("|", "_")
+    name = name.lower().replace(" ", "_").replace("|", "_")
+    return "delete" if name == "del" else name
 
 
 def _called_methods(pipeline: object, stack: Stack, calling_frames: Stack) -> set[str]:

@@ -6,6 +6,7 @@ A cluster pipeline differs from that of a single server, with or without MULTI, 
 2. Before redis-py 8.2, and in valkey-py, these include `evalsha()`, and so each registered script.
 3. From 8.2 on, it sends EVALSHA, but does not load its registered scripts. The application must do that.
 4. Its `eval()` raises an error, except with asyncio.
+5. Without MULTI, so do `delete()` and `unlink()` for several keys; with asyncio at most the latter.
 
 It refuses only the methods, and not the same commands from `execute_command`.
 """
@@ -20,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 
 from pyredis_cluster.execution.table import KEYLESS
 from pyredis_cluster.finders.cluster_check.rules import PIPELINED_COMMAND, Rule
-from pyredis_cluster.finders.pipelines import Pipeline, method_name
+from pyredis_cluster.finders.pipelines import FOR_ONE_KEY, Pipeline, method_name
 
 if TYPE_CHECKING:
     from pyredis_cluster.execution.session import Request, Session
@@ -85,7 +86,7 @@ class PipelinedCommands:
             return self._check_script(session, command, argv[1].lower())
         elif command == "eval":
             return self._check_script(session, command, digest_of(argv[1]))
-        return self._check_method(session, entry)
+        return self._check_method(session, entry, argv)
 
     def _find_pipeline(self, session: Session) -> Pipeline | None:
         if session.address not in self._batch:
@@ -97,9 +98,12 @@ class PipelinedCommands:
             self._batch[session.address] = caller.pipeline
         return self._batch[session.address]
 
-    def _check_method(self, session: Session, entry: Entry) -> Rule | None:
+    def _check_method(self, session: Session, entry: Entry, argv: Request) -> Rule | None:
         method = method_name(entry.command.name)
-        if self._blocked_methods and method not in self._blocked_methods:
+        if method in FOR_ONE_KEY:
+            if len(argv) == 2:
+                return None
+        elif self._blocked_methods and method not in self._blocked_methods:
             return None
         subject = (method, _looks_pipelined(session))
         if not self._blocked_methods and self._harmless_calls[subject]:
@@ -164,6 +168,9 @@ def _looks_pipelined(session: Session) -> bool:
 
 def _rule_for_method(method: str, entry: Entry) -> Rule:
     """Return the rule for a call of a method that a cluster pipeline refuses."""
+    if method in FOR_ONE_KEY:
+        problem = f"comes from pipeline.{method}(), which accepts only one key in the cluster client"
+        return replace(PIPELINED_COMMAND, problem=problem, advice=f"Call {method}() once for each key.")
     advice = f"Call {method}() on the client, outside of the pipeline."
     # A cluster transaction cannot route most commands without keys, even from `execute_command`.
     if entry.key_mode != KEYLESS:

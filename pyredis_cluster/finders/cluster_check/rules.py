@@ -74,7 +74,7 @@ PIPELINED_COMMAND: Final = Rule(
     "pipelined_command",
     True,
     "is in a pipeline, where it fails with the cluster client of redis-py or valkey-py",
-    "Call it outside of the pipeline, or queue it with pipeline.execute_command(...).",
+    "Call it outside of the pipeline. If it has keys, you can also queue it with execute_command(...).",
     details="This covers scripts, and methods such as `mget()`, `publish()` and `rename()`. Which of them "
     "fail depends on [the library's version](../tasks/cluster-check.md#pipelines).",
 )

@@ -79,9 +79,34 @@ async def evalsha_as_command(client, pipeline):
     return await done(pipeline.execute())
 
 
+async def delete_one(client, pipeline):
+    await done(client.set("{a}1", 1))
+    await done(pipeline.delete("{a}1"))
+    return await done(pipeline.execute())
+
+
+async def delete_two(client, pipeline):
+    await done(client.set("{a}1", 1))
+    await done(pipeline.delete("{a}1", "{a}2"))
+    return await done(pipeline.execute())
+
+
+async def unlink_two(client, pipeline):
+    await done(client.set("{a}1", 1))
+    await done(pipeline.unlink("{a}1", "{a}2"))
+    return await done(pipeline.execute())
+
+
+async def delete_two_as_command(client, pipeline):
+    await done(client.set("{a}1", 1))
+    await done(pipeline.execute_command("DEL", "{a}1", "{a}2"))
+    return await done(pipeline.execute())
+
+
 CASES = [
     *(registered, registered_and_loaded, registered_and_loaded_if_missing, registered_and_called_before),
     *(registered_outside, by_evalsha, by_eval, eval_as_command, evalsha_as_command),
+    *(delete_one, delete_two, unlink_two, delete_two_as_command),
 ]
 
 
@@ -93,7 +118,7 @@ async def close(client):
 @pytest.mark.parametrize("case", CASES)
 @pytest.mark.parametrize("is_transaction", [False, True])
 @pytest.mark.parametrize("module_name", ["redis", "redis.asyncio", "valkey", "valkey.asyncio"])
-async def test_a_script_is_reported_if_it_fails_on_a_cluster(
+async def test_a_script_or_deletion_is_reported_if_it_fails_on_a_cluster(
     redis_server, redis_cluster, module_name, is_transaction, case
 ):
     module = pytest.importorskip(module_name)
