@@ -89,6 +89,7 @@ def test_commands_of_scripts_and_transactions_are_shown_as_such(redis_server):
         ("multi", "EVAL", "2"),
         ("request", "EXEC", "[...] ("),
     ]
+    assert traffic.lines()[-1].reply == "[...] (2 items)"
 
 
 @pytest.mark.parametrize("ending", ["discard", "watch", "refusal", "disconnect"])
@@ -292,6 +293,7 @@ def test_any_pattern_finds_a_key_whose_letters_stay_readable(redis_server, patte
         "secret-name SET masterauth secret",
         "AUHT secret",
         "ACL SETUSR ann >secret",
+        "ACL SETUSER ann (>secret",
         "CONFIG SETT masterauth secret",
         "CONFIG SET masterauht secret",
         "CONFIG SET masterauth=secret",

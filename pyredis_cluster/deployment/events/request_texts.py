@@ -18,7 +18,9 @@ _MOST_WORDS: Final = 12
 _MOST_KEYS: Final = 4
 _HOUSEKEEPING_GROUPS: Final = frozenset({"connection", "cluster", "sentinel", "server"})
 _needs_no_quotes = re.compile(rb"[!#-&(-\[\]-~]+").fullmatch
-_QUOTED_SECRETS: Final = re.compile(r", with args beginning with:.*|(?<=USER modifier| HELLO option) '.*")
+_QUOTED_SECRETS: Final = re.compile(
+    r", with args beginning with:.*|(?:(?<=SETUSER modifier)|(?<=selector starting at)|(?<=HELLO option)) '.*"
+)
 """In the errors of ACL SETUSER, HELLO and an unknown command, which may be a mistyped AUTH."""
 _TAG: Final = re.compile(rb"\{[^}]+\}")
 _NAMESPACE: Final = re.compile(rb"(?:\{\*\}[:./|]?)?+[^:./|]*[:./|]")
