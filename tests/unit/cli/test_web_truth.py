@@ -104,6 +104,7 @@ def check(state, nodes):
     assert is_ok == (headline["level"] != "bad")
     primaries = [node for node in answering if roles[node.address] == "primary"]
     if frame["isCluster"]:
+        assert frame["state"]["tone"] != "warn"
         assert is_ok == (sum(map(count_served_slots, primaries)) == 16384), headline
         if "every primary has a replica in sync" in headline["text"]:
             assert all(node.run("ROLE")[2] for node in primaries)
