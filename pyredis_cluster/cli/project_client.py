@@ -19,7 +19,7 @@ from pyredis_cluster.printable import printable
 _ADDRESS_OPTIONS: Final = ("host", "port", "path", "urls")
 
 
-@click.command(cls=LastOptionWins, context_settings=client.context_settings, params=list(client.params))
+@click.command(cls=LastOptionWins, context_settings=client.context_settings)
 @name_option
 @directory_option
 @click.pass_context
@@ -43,6 +43,9 @@ def project_client(context: click.Context, /, name: str | None, directory: str |
         raise click.UsageError("--name and --dir cannot be used with an address.")
     assert client.callback is not None
     return int(client.callback(**options))
+
+
+project_client.params[:0] = client.params  # `click.command` accepts `params` only from click 8.1 on.
 
 
 def _find_connection_options(
