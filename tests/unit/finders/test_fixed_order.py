@@ -1,6 +1,7 @@
 """The bug finders repeat a test with one order of hash tables, so that its requests stay the same."""
 
 import pytest
+import redis
 
 from pyredis_cluster import Server, try_faults
 
@@ -30,7 +31,7 @@ def test_new_servers_have_one_order_only_during_fault_runs(redis_server):
 
     def test():
         with Server() as server:
-            orders.append(list_keys(server.client()))
+            orders.append(list_keys(server.client(retry_on_error=[redis.ConnectionError])))
 
     before = list_keys(redis_server.client())
     try_faults(test, "lost_request", allow_errors=True)
