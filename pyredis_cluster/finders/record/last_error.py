@@ -13,6 +13,8 @@ from pyredis_cluster.finders.record.runner_output import failed_assertion
 
 _STACK_TRACE_LINE: Final = re.compile(r"\s|$|[}\]]|Node\.js v")
 """Matches the lines that Node and Java print after an error."""
+_SOURCE_COMMENT: Final = re.compile(r"\s+# ")
+"""Matches a comment in the source code that pytest prints with a traceback."""
 _EXCEPTION_LINE: Final = re.compile(r"(?:Error|Exception)\b.*: \S")
 _ERROR_MESSAGE_LINE: Final = re.compile(r"(?i)\b(?:message|error|err|panic):\s+\S")
 _CONNECTION_WORDS: Final = re.compile(r"(?i)connect|econn|time(?:d ?)?out|socket|e?pipe\b|loading")
@@ -44,7 +46,7 @@ def last_exception(lines: Sequence[str], codes: Collection[str], is_new: Callabl
     one, it is the failed assertion of a test runner, the last line that names an exception, or else the last
     error message. `is_new` says whether a line is absent from the output of the run without a fault.
     """
-    new_lines = [line for line in lines if is_new(line)]
+    new_lines = [line for line in lines if is_new(line) and not _SOURCE_COMMENT.match(line)]
     lines_with_code = [line for line in new_lines if any(f"{code} " in line for code in codes)]
     if lines_with_code:
         return lines_with_code[-1]

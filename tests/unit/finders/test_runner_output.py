@@ -67,3 +67,9 @@ def test_colours_do_not_hide_mavens_results():
 def test_an_error_reply_of_the_server_is_preferred_to_the_assertion():
     output = "NOSCRIPT No matching script\n--- FAIL: TestA (0.00s)\n    a_test.go:2: got 0; want 1"
     assert quote(output, ["NOSCRIPT"]) == "NOSCRIPT No matching script"
+
+
+def test_a_comment_in_the_source_is_not_quoted_for_its_error_code():
+    error = "redis.exceptions.NoScriptError: No matching script."
+    output = f"        # leave NOSCRIPT recovery to the caller\n>       raise\nE       {error}"
+    assert quote(output, ["NOSCRIPT"]) == error
