@@ -227,7 +227,7 @@ FIND_BUGS_TIME: Final = Option(
 VERBOSE: Final = Option[bool](
     "verbose",
     Group.SEARCH,
-    "With --find-bugs, show every warning in full, and list all functions that were not checked.",
+    "With --find-bugs, show every warning in full, and list the functions that were skipped.",
     is_replayed=False,
     only_in=FrontEnd.RUN,
     short_flag="-v",

@@ -23,7 +23,9 @@ from pyredis_cluster.finders.judge.write_backs import find_rewrite
 def race_condition(evidence: Evidence) -> Iterator[Match]:
     """Two overlapping calls produce a result that is impossible when they run one after the other.
 
-    It is a warning if no write is lost and nothing is handed out twice.
+    It is a warning if no write is lost and nothing is handed out twice, or if both calls change attributes of
+    one object, which may not be meant for concurrent use. So is a race between different operations, unless
+    one of them crashes, answers wrongly, undoes the other's write or relies on WATCH.
     """
     for overlap in evidence.run.overlaps:
         if race := find_race(overlap, evidence.caches):
