@@ -43,7 +43,7 @@ VARIABLES = {
         " [in your thread](../tasks/your-test-process.md#commands-in-your-thread).",
     ),
     "PYREDIS_CLUSTER_HOME": (
-        "`up`, `down`, `logs`, `ps`, `node`, `restore` and `status`",
+        "`up`, and by the commands that look for its deployments",
         "Holds the files of [detached deployments](../tasks/running-a-cluster.md#in-the-background).",
     ),
     "PYREDIS_CLUSTER_SERVER_VERSION": (

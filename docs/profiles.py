@@ -39,7 +39,8 @@ def _sentence(rule: Rule) -> str:
     if rule.kind in ("refuse", "refuse_in_scripts"):
         return f"{rule.kind.replace('_', ' ').replace('refuse', 'refuses')}: {_commands(rule.value)}"
     if rule.kind in ("fixed", "defaults"):
-        settings = (f"`{name} {value or 2 * chr(34)}`" for name, value in rule.value.items())
+        empty = '""'
+        settings = (f"`{name} {value or empty}`" for name, value in rule.value.items())
         return f"{rule.kind}: {', '.join(settings)}"
     if rule.kind == "accept":
         return f"accepts: {_commands(rule.value)}"
