@@ -68,7 +68,11 @@ def _refuse_real_servers(folders: Collection[Path]) -> None:
     """A real server takes no lock, but its `dir` is its working directory."""
     import psutil  # Imported here, because only a directory that was used before needs it.
 
-    for process in psutil.process_iter():
+    try:
+        processes = list(psutil.process_iter())
+    except (OSError, IndexError):  # On Linux, psutil raises these if /proc is not mounted.
+        return
+    for process in processes:
         try:
             if not _REAL_SERVER.match(name := process.name()):
                 continue

@@ -230,7 +230,7 @@ def test_a_program_that_still_runs_is_noted(watch):
     assert f"may use {PYTHON}, whose traffic cannot be watched" in watch.take_obstacle().reason
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows does not list the descriptors")
+@pytest.mark.skipif(not os.path.isdir("/dev/fd"), reason="needs the list of descriptors in /dev/fd")
 def test_only_an_open_connection_that_bypasses_our_patches_is_noted(provider, watch):
     sock = socket.create_connection(provider.address)
     watch.note_unwatched_connections()
