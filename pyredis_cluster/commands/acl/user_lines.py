@@ -17,9 +17,9 @@ from pyredis_cluster.execution.acl.errors import (
     shown,
 )
 from pyredis_cluster.execution.acl.roles import change_role
-from pyredis_cluster.execution.acl.selectors import apply_to_selectors, describe_selectors, merge_selectors
+from pyredis_cluster.execution.acl.selectors import apply_to_selectors, merge_selectors
 from pyredis_cluster.execution.acl.user import DEFAULT_USER, User
-from pyredis_cluster.execution.acl.users import choose_default_password
+from pyredis_cluster.execution.acl.users import choose_default_password, describe_all
 
 if TYPE_CHECKING:
     from pyredis_cluster.config.config import Config
@@ -75,11 +75,7 @@ def configured_users(config: Config, *, skip_invalid: bool = False) -> dict[byte
 
 def configured_lines(config: Config) -> set[bytes]:
     """The reply of ACL LIST at the start of a server with this `config`, without invalid rules."""
-    roles = _catalog(config, skip_invalid=True).roles
-    lines = {b"role %b %b" % (name, describe_selectors(selectors)) for name, selectors in roles.items()}
-    return lines | {
-        b"user " + user.describe() for user in configured_users(config, skip_invalid=True).values()
-    }
+    return set(describe_all(_catalog(config, skip_invalid=True), configured_users(config, skip_invalid=True)))
 
 
 def _catalog(config: Config, *, skip_invalid: bool) -> Catalog:

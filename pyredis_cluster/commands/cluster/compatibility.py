@@ -86,6 +86,6 @@ def _refused_arguments(session: Session, name: str, argv: list[bytes], reply: Re
         return sum(
             leaves_slot(pattern, argv[1])
             for word, pattern in pairwise(argv[2:])
-            if (word.lower() == b"by" and b"*" in pattern) or (word.lower() == b"get" and pattern != b"#")
+            if (word.lower() == b"by" and b"*" in pattern) or word.lower() == b"get"
         )
     return name in ("move", "swapdb")

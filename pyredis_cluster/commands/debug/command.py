@@ -111,7 +111,7 @@ def debug_(call: Call, argv: list[bytes]) -> Reply:
     if name in _NOT_HERE:
         raise CommandError(f"ERR DEBUG {name.upper()} is not supported by this server")
     if call.server.cluster is None and has(call.server.version, "valkey-9.2.0"):
-        raise CommandError("ERR Debug option only available for cluster mode enabled setup!")
+        raise CommandError(debug_internals.NO_CLUSTER)
     raise subcommand_syntax(argv)
 
 

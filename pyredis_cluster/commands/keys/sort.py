@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
@@ -30,8 +30,8 @@ sort = Group("generic", Category.SET | Category.SORTEDSET | Category.LIST | Cate
 _NOT_A_SCORE = "ERR One or more scores can't be converted into double"
 _BY_WITHOUT_PERMISSION = "ERR BY option of SORT denied due to insufficient ACL permissions."
 _GET_WITHOUT_PERMISSION = "ERR GET option of SORT denied due to insufficient ACL permissions."
-_LeavesSlot = Callable[[bytes, bytes], bool]
-"""Takes a pattern and the key to sort. Returns whether the pattern may find keys in other slots."""
+_PATTERNS_IN_CLUSTER = "7.4.0,valkey-8.0.0"
+"""From these releases on, a cluster node accepts BY and GET patterns that stay in the key's slot."""
 _VALUE_COUNTS = {b"by": 1, b"get": 1, b"limit": 2, b"store": 1}
 """How many words follow each option."""
 
@@ -107,18 +107,18 @@ def sort_(call: Call, argv: list[bytes]) -> Reply:
     none). With STORE the length of the stored list. Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an
     error if a value is not a number.
     """
-    return run_sort(call, argv, None, may_store=True)
+    return run_sort(call, argv, may_store=True)
 
 
 def run_sort(
-    call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool, wakes: bool = False
+    call: Call, argv: list[bytes], *, may_store: bool, checks_slots: bool = False, wakes: bool = False
 ) -> Reply:
     """Run SORT or SORT_RO.
 
-    A cluster node refuses BY and GET patterns for which `leaves_slot` is true, or all patterns if it is None.
+    A cluster node refuses all BY and GET patterns, or with `checks_slots` those that may leave the slot.
     With `wakes`, clients that wait for the destination are served even if it has existed.
     """
-    options = _parse(call, argv, leaves_slot, may_store=may_store)
+    options = _parse(call, argv, may_store=may_store, checks_slots=checks_slots)
     found = _sorted(call, argv[1], options)
     if options.store is None:
         return found
@@ -147,20 +147,16 @@ def sort_ro(call: Call, argv: list[bytes]) -> Reply:
     An array of the sorted elements, or of the values that the GET patterns find for them (nil if there is
     none). Raises WRONG_TYPE, SYNTAX_ERROR, and without ALPHA an error if a value is not a number.
     """
-    return run_sort(call, argv, None, may_store=False)
+    return run_sort(call, argv, may_store=False)
 
 
-def _parse(call: Call, argv: list[bytes], leaves_slot: _LeavesSlot | None, *, may_store: bool) -> _Options:
-    """Parse the options of SORT.
-
-    A cluster node refuses BY and GET patterns for which `leaves_slot` is true, or all patterns if it is None.
-    """
+def _parse(call: Call, argv: list[bytes], *, may_store: bool, checks_slots: bool) -> _Options:
     options = _Options()
 
     def refuse_in_cluster(pattern: bytes, name: str) -> None:
         if call.server.cluster is None:
             return
-        if leaves_slot is None:
+        if not checks_slots:
             raise CommandError(f"ERR {name} option of SORT denied in Cluster mode.")
         if leaves_slot(pattern, argv[1]):
             raise CommandError(
@@ -290,20 +286,12 @@ def _score(weight: bytes | None, parse: ScoreParser) -> float:
 
 
 def leaves_slot(pattern: bytes, key: bytes) -> bool:
-    """Whether keys that match `pattern` may be in a different slot from `key`."""
+    """Whether keys that match `pattern` may be in a different slot from `key`. `#` names no key."""
     if b"*" not in pattern:
-        return key_slot(pattern) != key_slot(key)
+        return pattern != b"#" and key_slot(pattern) != key_slot(key)
     before, _, rest = pattern.partition(b"{")
     tag, closing, _ = rest.partition(b"}")
     return not closing or not tag or b"*" in before + tag or key_slot(tag) != key_slot(key)
-
-
-def _names_other_slot(pattern: bytes, key: bytes) -> bool:
-    """Whether a SORT pattern may name keys outside the slot of `key`. False for `#`, the element itself."""
-    return pattern != b"#" and leaves_slot(pattern, key)
-
-
-_PATTERNS_IN_CLUSTER = "7.4.0,valkey-8.0.0"
 
 
 def patterns_refused_in_cluster(of: Version, argv: list[bytes]) -> list[bytes]:
@@ -316,9 +304,9 @@ def patterns_refused_in_cluster(of: Version, argv: list[bytes]) -> list[bytes]:
             patterns += values
     if not has(of, _PATTERNS_IN_CLUSTER):
         return patterns
-    return [pattern for pattern in patterns if _names_other_slot(pattern, argv[1])]
+    return [pattern for pattern in patterns if leaves_slot(pattern, argv[1])]
 
 
-sort.since(_PATTERNS_IN_CLUSTER, "SORT")(partial(run_sort, leaves_slot=_names_other_slot, may_store=True))
-sort.since(_PATTERNS_IN_CLUSTER, "SORT_RO")(partial(run_sort, leaves_slot=_names_other_slot, may_store=False))
-sort.since("8.10.0", "SORT")(partial(run_sort, leaves_slot=_names_other_slot, may_store=True, wakes=True))
+sort.since(_PATTERNS_IN_CLUSTER, "SORT")(partial(run_sort, checks_slots=True, may_store=True))
+sort.since(_PATTERNS_IN_CLUSTER, "SORT_RO")(partial(run_sort, checks_slots=True, may_store=False))
+sort.since("8.10.0", "SORT")(partial(run_sort, checks_slots=True, may_store=True, wakes=True))

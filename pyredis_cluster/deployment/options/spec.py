@@ -24,7 +24,7 @@ from pyredis_cluster.deployment.options.declaration import (
 )
 from pyredis_cluster.deployment.options.parsers import integer
 from pyredis_cluster.deployment.options.size import PRIMARIES, SENTINELS, Size, choose_size
-from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES, name_of
+from pyredis_cluster.version import DEFAULT_NAME, NAMES, VALKEY_NAMES
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -182,8 +182,8 @@ class DeploymentSpec:
         from pyredis_cluster.deployment.profiles.loading import load_profile
 
         profile = load_profile(os.fspath(self.hosted))
-        if self.valkey_version and profile.version is None:  # As Valkey, a service may have other shapes.
-            return profile.at_version(name_of(emulated_for("valkey-version", self.valkey_version).version))
+        if self.valkey_version:  # As Valkey, a service may have other shapes.
+            return profile.for_server(emulated_for("valkey-version", self.valkey_version).version)
         return profile
 
     @property

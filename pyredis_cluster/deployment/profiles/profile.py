@@ -99,6 +99,7 @@ class Profile:
         version_rule = self.rule("version")
         self.version: Version | None = version(version_rule.value) if version_rule else None
         """The Redis or Valkey version of the service, or None if the profile does not specify one."""
+        self._by_valkey_version: dict[Version, Profile] = {}
 
     def at_version(self, name: str) -> Profile:
         """Return a copy of this profile with the version `name`, a key of `VERSIONS`. Raises ProfileError."""
@@ -106,6 +107,14 @@ class Profile:
             raise ProfileError(f"there is no version {name!r}; choose from {', '.join(VERSIONS)}")
         chosen = Rule("version", name, "the version that you chose", datetime.date.today())
         return Profile(self.title, [*self.rules, chosen])
+
+    def for_server(self, of: Version) -> Profile:
+        """Return the rules for a server of version `of`. A profile without a version adopts one of Valkey."""
+        if self.version is not None or not is_valkey(of):
+            return self
+        if of not in self._by_valkey_version:
+            self._by_valkey_version[of] = self.at_version(name_of(of))
+        return self._by_valkey_version[of]
 
     def with_version_from(self, directives: Mapping[str, object]) -> Profile:
         """Return this profile with the version that the user's directives select, if any.

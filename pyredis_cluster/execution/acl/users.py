@@ -6,7 +6,7 @@ Source: ACLStringSetUser and ACLKillPubsubClientsIfNeeded of Redis 7.2.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyredis_cluster.config.odd_characters import odd_characters
@@ -82,9 +82,7 @@ class Users:
 
     def describe(self) -> list[bytes]:
         """The lines of an ACL file with all roles and users."""
-        roles = sorted(self.catalog.roles.items())
-        lines = [b"role %b %b" % (name, describe_selectors(selectors)) for name, selectors in roles]
-        return lines + [b"user " + user.describe() for _, user in sorted(self._users.items())]
+        return describe_all(self.catalog, self._users)
 
     def config_lines(self) -> list[bytes]:
         """All roles and users as lines of redis.conf. Words have quotes if needed."""
@@ -324,6 +322,13 @@ def _may_keep_subscriptions(session: Client, allowed: dict[bytes, None]) -> bool
         may_use_channel(allowed, channel, is_pattern=False)
         for channel in (*session.channels, *session.shard_channels)
     )
+
+
+def describe_all(catalog: Catalog, users: Mapping[bytes, User]) -> list[bytes]:
+    """The lines of an ACL file with the roles of `catalog`, and then these users. Both are sorted by name."""
+    roles = sorted(catalog.roles.items())
+    lines = [b"role %b %b" % (name, describe_selectors(selectors)) for name, selectors in roles]
+    return lines + [b"user " + user.describe() for _, user in sorted(users.items())]
 
 
 def _config_word(word: bytes) -> bytes:

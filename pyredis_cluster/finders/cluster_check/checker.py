@@ -22,7 +22,6 @@ from pyredis_cluster.finders.cluster_check.pipelined_commands import PipelinedCo
 from pyredis_cluster.finders.cluster_check.report import Report
 from pyredis_cluster.finders.cluster_check.slot_distribution import SlotDistribution
 from pyredis_cluster.finders.command_sets import EVALSHAS, FLUSHES
-from pyredis_cluster.version import Version, is_valkey, name_of
 
 if TYPE_CHECKING:
     from pyredis_cluster.deployment.profiles.profile import Profile
@@ -68,7 +67,6 @@ class Checker:
     ) -> None:
         self.title = "Redis cluster check" if profile is None else f"Redis check for {profile.title}"
         self.profile = profile
-        self._profile_by_version: dict[Version, Profile] = {}
         self._checks_cluster_rules = for_cluster or profile is None
         self._recent_callers: dict[tuple[str, ...], tuple[int, Caller]] = {}
         """By client address and command: how often it broke a service's rule in this test, and its caller."""
@@ -137,7 +135,8 @@ class Checker:
                 found_violations = [
                     violation for violation in found_violations if violation.rule is not rules.ONE_NODE
                 ]
-        if profile := self._profile_for(session):
+        if self.profile is not None:
+            profile = self.profile.for_server(session.server.version)
             service_violations = of_service.check_request(profile, session, entry, argv)
             found_violations = _merge_violations(service_violations, found_violations)
             if found_violations or command in _COUNTED_WITHOUT_KEYS:
@@ -148,15 +147,6 @@ class Checker:
         self._count_keys(keys, requests=0 if entry.key_mode == KEYLESS else 1)
         for violation in found_violations:
             self._record_violation(session, violation)
-
-    def _profile_for(self, session: Session) -> Profile | None:
-        """Return the service's profile. If that names no version, it gets that of a Valkey server."""
-        version = session.server.version
-        if self.profile is None or self.profile.version is not None or not is_valkey(version):
-            return self.profile
-        if version not in self._profile_by_version:
-            self._profile_by_version[version] = self.profile.at_version(name_of(version))
-        return self._profile_by_version[version]
 
     def _should_check(self, session: Session) -> bool:
         """Return whether to check this session: it is the application's, and the check is not paused."""
@@ -197,7 +187,8 @@ class Checker:
         found_violations = []
         if self._checks_cluster_rules:
             found_violations = violations.check_script_call(caller, script, entry, argv, keys)
-        if profile := self._profile_for(caller):
+        if self.profile is not None:
+            profile = self.profile.for_server(caller.server.version)
             service_violations = of_service.check_script_call(profile, caller, script, entry, argv)
             found_violations = _merge_violations(service_violations, found_violations)
         # A script without keys may not have been counted, and the report would say that nothing was checked.
