@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from fractions import Fraction
-from typing import NamedTuple
+from functools import lru_cache
 
 from pyredis_cluster.commands.arguments.expiry import (
     EX,
@@ -50,6 +49,7 @@ _OPTIONS = {
 }
 """For each option, the options that must not precede it."""
 _CONDITIONS = {b"nx", b"xx"}
+_OPTIONS_OF_VALKEY = _OPTIONS | dict.fromkeys(_CONDITIONS, _CONDITIONS)
 
 _ENX_WITHOUT_TIME = "ERR ENX flag requires an expiration"
 _CROSSED_BOUNDS = "ERR LBOUND can't be greater than UBOUND"
@@ -131,32 +131,35 @@ class _FloatStep:
         return [Raw(b",%b\r\n" % text) if self._resp >= 3 else text for text in texts]
 
 
-class _Rules(NamedTuple):
-    """How INCREX differs between Redis and Valkey."""
-
-    options: Mapping[bytes, set[bytes]]
-    publishes_expired: bool
-    """Whether a time in the past lets an existing key expire. Otherwise, the key is deleted."""
+_Step = _IntegerStep | _FloatStep
 
 
-_REDIS = _Rules(_OPTIONS, publishes_expired=False)
-_VALKEY = _Rules(_OPTIONS | dict.fromkeys(_CONDITIONS, _CONDITIONS), publishes_expired=True)
+@lru_cache(maxsize=256)
+def _parse_options(
+    words: tuple[bytes, ...], resp: int, is_valkey: bool
+) -> tuple[_Options, _Step, bytes | None]:
+    """The options with their arguments, the step, and the name of the option with the expiry time.
 
-
-def _parse_options(argv: list[bytes], known: Mapping[bytes, set[bytes]]) -> tuple[_Options, bytes | None]:
-    """The options with their arguments, and the name of the option with the expiry time."""
+    The results are cached, because a rate limiter sends the same options with each request.
+    """
+    known = _OPTIONS_OF_VALKEY if is_valkey else _OPTIONS
     options: _Options = {}
     unit = None
-    words = iter(argv[2:])
-    for word in words:
+    rest = iter(words)
+    for word in rest:
         name = word.lower()
-        argument = next(words, None) if name in _WITH_ARGUMENT else b""
+        argument = next(rest, None) if name in _WITH_ARGUMENT else b""
         if argument is None or name not in known or not known[name].isdisjoint(options):
             raise CommandError(SYNTAX_ERROR)
         options[name] = argument
         if name in _TIMES:
             unit = name
-    return options, unit
+    step = _FloatStep(options, resp) if b"byfloat" in options else _IntegerStep(options)
+    if unit is not None:
+        integer(options[unit])  # So the cache keeps no argument of any length.
+    elif b"enx" in options:
+        raise CommandError(_ENX_WITHOUT_TIME)
+    return options, step, unit
 
 
 @strings.command(
@@ -170,7 +173,7 @@ def _parse_options(argv: list[bytes], known: Mapping[bytes, set[bytes]]) -> tupl
     "EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
     summary="Adds to the number at a key within bounds, and sets its expiry time.",
 )
-def increx(call: Call, argv: list[bytes], rules: _Rules = _REDIS) -> Reply:
+def increx(call: Call, argv: list[bytes], is_valkey: bool = False) -> Reply:
     """INCREX key [BYFLOAT float | BYINT integer] [SATURATE] [LBOUND low] [UBOUND high]
     [EX s | PX ms | EXAT s | PXAT ms | PERSIST] [ENX], and in Valkey [NX | XX]
 
@@ -178,11 +181,8 @@ def increx(call: Call, argv: list[bytes], rules: _Rules = _REDIS) -> Reply:
     becomes the bound. ENX sets the expiry time only if the key has none.
     """
     key, db = argv[1], call.db
-    options, unit = _parse_options(argv, rules.options)
-    step = _FloatStep(options, call.resp) if b"byfloat" in options else _IntegerStep(options)
+    options, step, unit = _parse_options(tuple(argv[2:]), call.resp, is_valkey)
     when_ms = None if unit is None else deadline_ms(call, options[unit], _TIMES[unit], "increx")
-    if b"enx" in options and when_ms is None:
-        raise CommandError(_ENX_WITHOUT_TIME)
     value = db.write(key, String)
     if value is None:
         data, reply = step.add_to(b"0", is_allowed=b"xx" not in options)
@@ -193,7 +193,7 @@ def increx(call: Call, argv: list[bytes], rules: _Rules = _REDIS) -> Reply:
     if b"enx" in options and key in db.expires:
         when_ms = None
     if when_ms is not None and has_passed(call, when_ms):
-        _drop_overdue(call, key, rules, exists=value is not None)
+        _drop_overdue(call, key, exists=value is not None, is_valkey=is_valkey)
         return reply
     if value is None:
         db.add(key, String(data))
@@ -215,14 +215,15 @@ def increx(call: Call, argv: list[bytes], rules: _Rules = _REDIS) -> Reply:
 )
 def increx_of_valkey(call: Call, argv: list[bytes]) -> Reply:
     """INCREX with NX and XX, which leave the key unchanged if it exists or is missing."""
-    return increx(call, argv, _VALKEY)
+    return increx(call, argv, is_valkey=True)
 
 
-def _drop_overdue(call: Call, key: bytes, rules: _Rules, *, exists: bool) -> None:
-    if not rules.publishes_expired:
+def _drop_overdue(call: Call, key: bytes, *, exists: bool, is_valkey: bool) -> None:
+    """Valkey lets an existing key expire. Redis deletes it, and counts even a missing one as expired."""
+    if not is_valkey:
         call.keyspace.expired_keys += 1
     if exists:
-        (expire_overdue if rules.publishes_expired else delete_overdue)(call, key)
+        (expire_overdue if is_valkey else delete_overdue)(call, key)
 
 
 def _change_time(call: Call, key: bytes, when_ms: int | None, persists: bool) -> list[bytes]:
