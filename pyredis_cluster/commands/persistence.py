@@ -98,7 +98,7 @@ def bgsave(call: Call, argv: list[bytes]) -> Reply:
         raise CommandError(_SAVING_ALREADY)
     is_in_exec = call.session.transaction is not None
     if not persistence.is_busy and not is_in_exec:
-        persistence.save_in_background()
+        persistence.save_on_request()
         return Status(b"Background saving started")
     if not is_scheduled and not is_in_exec:
         raise CommandError(_BUSY)

@@ -33,8 +33,8 @@ class Snapshots(Protocol):
     def save(self) -> bool:
         """Save now. Returns whether that succeeded; the log has the error."""
 
-    def save_in_background(self) -> None:
-        """Start to save in the background.
+    def save_on_request(self) -> None:
+        """Start the background save of BGSAVE.
 
         Must only be called while no other background job is running. INFO and the log show the result.
         """

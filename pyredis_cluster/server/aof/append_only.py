@@ -149,6 +149,7 @@ class AppendOnlyFile(AppendOnly):
             return _SCHEDULED
         if not self._rewriter.start():
             raise CommandError(_CANNOT)
+        self._server.background.hold_back()
         return _STARTED
 
     def reload(self, done: Callable[[CommandError | None], None]) -> None:

@@ -26,6 +26,7 @@ _SAVING: Final = ("rdb", "replication", "export")
 KILL_SIGNAL: Final = 10
 """SIGUSR1, with which Redis terminates a child process that is no longer needed."""
 
+_REQUESTED_DELAY_MS: Final = 20
 _IDLE_SLICE_NS: Final = 1_000_000
 _LEAST_BUSY_SLICE_NS: Final = 250_000
 _MOST_BUSY_SLICE_NS: Final = 1_500_000
@@ -193,12 +194,22 @@ class BackgroundJobs:
             if job.timer is None:
                 job.timer = self._call_later(0, self._go_on)
 
+    def hold_back(self) -> None:
+        """Delay the job that a client has just started, so that its next request finds the job running.
+
+        Redis notices the end of a child process only in its cron, up to 100 ms later.
+        """
+        self._go_on_after(_REQUESTED_DELAY_MS)
+
     def delay_changed(self) -> None:
         """Continue a job that waits because of `rdb-key-save-delay`, which now has another value."""
+        self._go_on_after(0)
+
+    def _go_on_after(self, delay_ms: int) -> None:
         job = self._job
         if job is not None and job.timer is not None:
             job.timer.cancel()
-            job.timer = self._call_later(0, self._go_on)
+            job.timer = self._call_later(delay_ms, self._go_on)
 
     def cancel(self) -> None:
         """End the running job, if there is one. Its `done` gets `JobKilledError`."""

@@ -159,6 +159,10 @@ class Snapshots(interface.Snapshots):
         if self._file is not None:
             self._file.discard()
 
+    def save_on_request(self) -> None:
+        self.save_in_background()
+        self._server.background.hold_back()
+
     def save_in_background(self, ended: Done | None = None) -> None:
         """Start a background save; no other job may be running.
 

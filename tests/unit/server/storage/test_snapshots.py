@@ -611,3 +611,17 @@ class _Endless:
 
     def abandon(self) -> None:
         pass
+
+
+@pytest.mark.parametrize("command", ["BGSAVE", "BGREWRITEAOF"])
+def test_the_next_request_finds_even_a_tiny_job_running(command: str) -> None:
+    async def scenario(world: World) -> None:
+        server = await world.server()
+        client = await world.peer(server)
+        await client.call(command)
+        await asyncio.sleep(0.01)
+        assert b"already in progress" in await client.call(command)
+        await asyncio.sleep(0.1)
+        assert not server.background.is_active
+
+    virtual.run(scenario)
