@@ -183,7 +183,9 @@ def test_a_set_command_imports_no_unused_or_rewritten_module(redis_server):
     assert [name for name, module in ours.items() if "@pytest_ar" in vars(module)] == []
     for unused in ("keyspace.types.stream", "persistence.rdb.dump", "sentinel", "scripting"):
         assert f"pyredis_cluster.{unused}" not in ours
-    assert [name for name in ours if ".finders." in name] == ["pyredis_cluster.finders.options"]
+    # A failed test's report needs the last two to name the line that has sent a request.
+    finders = {name.rpartition(".")[2] for name in ours if ".finders." in name}
+    assert finders == {"options", "project", "stacks"}
 """)
     assert "1 passed" in run_pytest(before, tmp_path)
 

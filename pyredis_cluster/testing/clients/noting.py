@@ -54,7 +54,7 @@ class BlockingNotes(CallSiteNotes):
     """The mixin for a blocking connection."""
 
     def send_packed_command(self, command: Any, check_health: bool = True) -> Any:
-        self._note_call_site(self._sock)
+        self._note_call_site(getattr(self, "_sock", None))
         return super().send_packed_command(command, check_health=check_health)
 
 
@@ -62,7 +62,7 @@ class AsyncNotes(CallSiteNotes):
     """The mixin for an asyncio connection."""
 
     async def send_packed_command(self, command: Any, check_health: bool = True) -> Any:
-        self._note_call_site(self._writer)
+        self._note_call_site(getattr(self, "_writer", None))
         return await super().send_packed_command(command, check_health=check_health)
 
 
