@@ -69,7 +69,7 @@ def answers(port):
 
 
 def test_the_page_has_its_tables():
-    assert (len(SET_UPS), len(OPTIONS)) == (11, 13)
+    assert (len(SET_UPS), len(OPTIONS)) == (12, 13)
 
 
 @pytest.mark.parametrize("command", SET_UPS)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import random
-from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -163,21 +162,21 @@ def test_limits_that_are_not_the_defaults(
     list_size: int, others: tuple[int, int, int], tmp_path: Path
 ) -> None:
     entries, fewer, longest = others
-    limits = EncodingLimits(
-        hash_max_listpack_entries=entries,
-        hash_max_listpack_value=longest,
-        list_max_listpack_size=list_size,
-        set_max_intset_entries=fewer,
-        set_max_listpack_entries=entries,
-        set_max_listpack_value=longest,
-        zset_max_listpack_entries=fewer,
-        zset_max_listpack_value=longest,
-    )
+    directives = {
+        "hash_max_listpack_entries": entries,
+        "hash_max_listpack_value": longest,
+        "list_max_listpack_size": list_size,
+        "set_max_intset_entries": fewer,
+        "set_max_listpack_entries": entries,
+        "set_max_listpack_value": longest,
+        "zset_max_listpack_entries": fewer,
+        "zset_max_listpack_value": longest,
+    }
+    limits = EncodingLimits(**directives)
     data = all_forms()
     (tmp_path / FILE).write_bytes(data)
     loaded = Loaded()
     assert RdbReader(data, loaded, limits).advance(1 << 30)
-    directives = {name: value for name, value in asdict(limits).items() if "_max_" in name}
     options = [part for name, value in directives.items() for part in (option(name), str(value))]
     with server(REDIS_7_2, *options, files=tmp_path) as running, running.connect() as client:
         assert_same(loaded, client)

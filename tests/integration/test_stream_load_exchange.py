@@ -34,8 +34,8 @@ def load(start=0, stop=None):
 
 def has_old_counters(*names):
     """Whether one of these servers is an older release of Valkey, which counts trimmed entries as unread."""
-    reals = [real_program(name) for name in names if not name.startswith(OURS)]
-    return any(real.is_valkey and real.version not in RELEASES.values() for real in reals)
+    valkeys = [real_program(name) for name in names if name.startswith("valkey")]
+    return any(real.version not in RELEASES.values() for real in valkeys)
 
 
 def timeless(reply, *, without_counters=False):

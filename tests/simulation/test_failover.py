@@ -30,6 +30,7 @@ def cluster_of_six(world: SimulatedWorld, *, node_timeout_ms: int) -> SimulatedC
     return SimulatedCluster(world, primaries=3, replicas=1, node_timeout_ms=node_timeout_ms)
 
 
+@pytest.mark.real_timing
 def test_a_failover_at_the_default_node_timeout(world: SimulatedWorld) -> None:
     cluster = cluster_of_six(world, node_timeout_ms=DEFAULT_TIMEOUT_MS)
 
