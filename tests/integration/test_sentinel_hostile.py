@@ -142,6 +142,7 @@ def well_watched(directory: Path) -> Iterator[Watched]:
         yield watched
 
 
+@pytest.mark.real_timing  # On a busy machine, the floods can put the sentinel into TILT mode.
 def test_primaries_that_talk_nonsense(tmp_path: Path) -> None:
     with contextlib.ExitStack() as stack:
         watched = stack.enter_context(well_watched(tmp_path))
