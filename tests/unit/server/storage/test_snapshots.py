@@ -616,7 +616,7 @@ class _Endless:
 @pytest.mark.parametrize("command", ["BGSAVE", "BGREWRITEAOF"])
 def test_the_next_request_finds_even_a_tiny_job_running(command: str) -> None:
     async def scenario(world: World) -> None:
-        server = await world.server()
+        server = await world.serve()
         client = await world.peer(server)
         await client.call(command)
         await asyncio.sleep(0.01)
