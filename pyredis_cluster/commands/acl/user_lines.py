@@ -62,7 +62,16 @@ def configured_users(config: Config, *, skip_invalid: bool = False) -> dict[byte
     Raises RuleError for an invalid `user` line. With `skip_invalid`, the invalid rule and those after it
     have no effect instead.
     """
-    catalog = _catalog(config, skip_invalid=skip_invalid)
+    return _users(config, _catalog(config, skip_invalid=skip_invalid), skip_invalid=skip_invalid)
+
+
+def configured_lines(config: Config) -> set[bytes]:
+    """The reply of ACL LIST at the start of a server with this `config`, without invalid rules."""
+    catalog = _catalog(config, skip_invalid=True)
+    return set(describe_all(catalog, _users(config, catalog, skip_invalid=True)))
+
+
+def _users(config: Config, catalog: Catalog, *, skip_invalid: bool) -> dict[bytes, User]:
     default = User.with_all_permissions(DEFAULT_USER, catalog)
     default.set_only_password(choose_default_password(config))
     users = {DEFAULT_USER: default}
@@ -71,11 +80,6 @@ def configured_users(config: Config, *, skip_invalid: bool = False) -> dict[byte
         with contextlib.suppress(*[RuleError] if skip_invalid else []):
             users[name].apply(merge_selectors(words))
     return users
-
-
-def configured_lines(config: Config) -> set[bytes]:
-    """The reply of ACL LIST at the start of a server with this `config`, without invalid rules."""
-    return set(describe_all(_catalog(config, skip_invalid=True), configured_users(config, skip_invalid=True)))
 
 
 def _catalog(config: Config, *, skip_invalid: bool) -> Catalog:
