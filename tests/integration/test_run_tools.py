@@ -235,7 +235,8 @@ def test_the_check_names_the_lines_and_tests_of_pytest(tmp_path):
 def test_no_fault_is_tried_if_the_normal_run_fails(tmp_path):
     code, text = run_with(tmp_path, "ask('GET a'); sys.exit(4)", "--standalone", "--faults")
     message = "The command fails without a fault, so no faults were tried. Make the command pass first."
-    assert (code, text.strip().splitlines()) == (4, ["The last requests:", "python   GET a   (nil)", message])
+    lines = text.replace("python   ", "").strip().splitlines()  # It may end before its name is looked up.
+    assert (code, lines) == (4, ["The last requests:", "GET a   (nil)", message])
 
 
 @pytest.mark.parametrize(
