@@ -10,10 +10,12 @@ from docs.rules import entries
 
 pytest_plugins = "pytester"
 
-SAMPLE = ("lost_ttl", "race_condition")
-ENTRIES = [
-    pytest.param(entry, marks=pytest.mark.level(2)) if entry.name in SAMPLE else entry for entry in entries()
-]
+MARKS = {
+    "lost_ttl": pytest.mark.level(2),
+    "race_condition": pytest.mark.level(2),
+    "delay": pytest.mark.real_timing,  # Its example expects a reply within half a second.
+}
+ENTRIES = [pytest.param(entry, marks=MARKS.get(entry.name, ())) for entry in entries()]
 
 pytestmark = [pytest.mark.level(3), pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)]
 

@@ -45,7 +45,7 @@ def type_in(line: str, shown: str, directory: Path) -> None:
             env={**os.environ, "PATH": path},
             capture_output=True,
             text=True,
-            timeout=2 * LIMIT_S,
+            timeout=10 * LIMIT_S,  # The reshard takes minutes on a slow, busy machine.
         )
         is_right = fits(done.stdout, shown) and (done.returncode == 0 or " status " in line)
         assert is_right or CHANGES_NOTHING.search(line), f"{line}\n{done.stdout[-2000:]}{done.stderr}"

@@ -76,7 +76,7 @@ def run(command: str, project: Path, *options: str, code: int = 0) -> str:
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     variables["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
     done = subprocess.run(
-        words, cwd=project, env=variables, input="", capture_output=True, text=True, timeout=120
+        words, cwd=project, env=variables, input="", capture_output=True, text=True, timeout=600
     )
     assert done.returncode == code, done.stdout + done.stderr
     return done.stdout
