@@ -3,7 +3,7 @@
 Each must be found within 500 seeds; which seed finds it depends on every detail of the servers. The first
 bug, failure reports that never expire, is found in about one of 18 runs without network faults. The second
 bug, a vote that is not saved to disk, is found in one of 250 runs, since the voter must lose power before it
-saves anything else. That search takes up to two minutes.
+saves anything else. That search takes minutes.
 """
 
 from __future__ import annotations
