@@ -18,7 +18,7 @@ from queue import SimpleQueue
 
 from pyredis_cluster.cli.version_variable import VERSION_VARIABLE
 from tests.support.installed import server_path
-from tests.support.ports import port_range
+from tests.support.ports import BUS_OFFSET, port_range
 from tests.support.servers import our_program
 
 SEVERAL_SERVERS = ("cluster", "sentinel")
@@ -70,7 +70,10 @@ class Suite:
             "TERM": "dumb",
         }
         self._runners: set[int] = set()
-        starts = range(port_range().start, port_range().stop - PORTS_PER_FILE + 1, PORTS_PER_FILE)
+        # Higher ports are the bus ports of the lowest. If one is taken while its node is down, the suite
+        # waits forever for the node's restart.
+        ports = port_range()[:BUS_OFFSET]
+        starts = range(ports.start, ports.stop - PORTS_PER_FILE + 1, PORTS_PER_FILE)
         # Files that are played at the same time look for free ports in different places.
         self._free_ranges: SimpleQueue[int] = SimpleQueue()
         for start in random.sample(starts, len(starts)):
