@@ -7,6 +7,7 @@ code that uses WAIT can survive. Other twins get the kind that finds their bug.
 from __future__ import annotations
 
 import json
+import shlex
 from contextlib import ExitStack
 
 import pytest
@@ -112,13 +113,15 @@ def test_it(servers, variant):
 
 @pytest.mark.level(3)
 @pytest.mark.parametrize("name", [name for name, case in ALL.items() if case.found_by in ALL_KINDS])
-def test_search_reports_the_planted_bug_but_not_its_fixed_version(name, pytester):
+def test_search_reports_the_planted_bug_but_not_its_fixed_version(name, pytester, pytestconfig):
     case = ALL[name]
+    pytester.makeini(f"[pytest]\npythonpath = {shlex.quote(str(pytestconfig.rootpath))}")
     pytester.makepyfile(test_searched=SEARCHED.format(name=name, case=case))
     options = ["-p", "no:asyncio", "--redis-find-bugs-json=bugs.json", f"--redis-fault-outage={OUTAGE_S}"]
     for variant in ("bug", "twin"):
         test = f"test_searched.py::test_it[{variant}]"
-        result = pytester.runpytest_inprocess(test, f"--redis-fault-kinds={case.found_by}", *options)
+        # In this process, collecting the garbage of all earlier tests could exceed the search's time limit.
+        result = pytester.runpytest_subprocess(test, f"--redis-fault-kinds={case.found_by}", *options)
         assert result.parseoutcomes()["passed"] == 1
         report = json.loads((pytester.path / "bugs.json").read_text())
         assert bool(report["findings"]) == (variant == "bug")
