@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import tempfile
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -22,6 +23,12 @@ _WITH_TIMERS = (
     *("unit/hashexpire", "unit/slowlog", "unit/wait"),
 )
 """Files whose tests race with the suite's own timers. Others try random data, and are never repeated."""
+_PLAYED_ALONE = ("sentinel/", "unit/cluster/failover2")
+"""Files that need all of a small machine.
+
+The ten servers of a sentinel file poll each other up to ten times a second, and an answer that is two seconds
+late starts a failover. `failover2` forms a cluster of 47 nodes.
+"""
 _LEFT_OUT = (
     *("corrupt-dump", "corrupt-dump-fuzzer", "rdb-slot-import"),
     *("fuzzer", "packet", "cluster-aux-field-validation"),
@@ -39,7 +46,7 @@ _LEFT_OUT = (
 @click.option("--redis-version", default="7.2", help="Version that our server behaves like.")
 @click.option("--valkey-version", help="The same for Valkey's suite.")
 @click.option("--real", is_flag=True, help="Play against the real server instead, without exceptions.")
-@click.option("--jobs", default=2, help="How many files are played at the same time.")
+@click.option("--jobs", default=2, help="How many files are played at the same time. Some are played alone.")
 def main(
     files: tuple[str, ...],
     source: Path,
@@ -75,11 +82,10 @@ def main(
 def play_all(suite: Suite, files: tuple[str, ...], exceptions: list[Known], jobs: int) -> bool:
     """Play and report the files. Returns whether the failed tests are the `exceptions`."""
     results, failed = {}, []
-    with ThreadPoolExecutor(jobs) as pool:
-        for result in pool.map(suite.play, files):
-            results[result.file] = result
-            if not report(result, exceptions):
-                failed.append(result)
+    for result in _play_once(suite, files, jobs):
+        results[result.file] = result
+        if not report(result, exceptions):
+            failed.append(result)
     if len(failed) <= _MOST_REPEATED and all(
         result.file.startswith(_WITH_TIMERS) and not result.hangs for result in failed
     ):
@@ -91,6 +97,13 @@ def play_all(suite: Suite, files: tuple[str, ...], exceptions: list[Known], jobs
     failed_count = sum(len(result.failed) for result in results.values())
     click.echo(f"{len(results)} files: {passed_count} tests passed, and {failed_count} did not")
     return not failed
+
+
+def _play_once(suite: Suite, files: tuple[str, ...], jobs: int) -> Iterator[Result]:
+    """Play the files, `jobs` at a time, and then those that must be alone."""
+    with ThreadPoolExecutor(jobs) as pool:
+        yield from pool.map(suite.play, [file for file in files if not file.startswith(_PLAYED_ALONE)])
+    yield from map(suite.play, [file for file in files if file.startswith(_PLAYED_ALONE)])
 
 
 def report(result: Result, exceptions: list[Known]) -> bool:
