@@ -114,10 +114,11 @@ class Network:
                 serve(connection)
 
     def _serve(self, factory: ProtocolFactory, connection: socket.socket) -> None:
-        """Give an accepted connection a protocol, which gets the waiting data at the start of the next turn.
+        """Give an accepted connection a protocol, which gets the first read at the start of the next turn.
 
         That is when Redis reads it. A task and a new transport would take up to three turns, in which a
-        resumed primary would serve more requests before it reads the news of its failover.
+        resumed primary would serve more requests before it reads the news of its failover, and a client that
+        has left would still be listed.
         """
         try:
             not_inherited(connection).setblocking(False)
@@ -130,6 +131,8 @@ class Network:
             return
         if data:
             self.loop.call_soon(protocol.data_received, data)
+        elif data is not None:  # The transport reports this end again, unless the protocol has closed it.
+            self.loop.call_soon(protocol.eof_received)
 
     def listen(
         self,
@@ -303,11 +306,12 @@ def _no_delay(sock: socket.socket) -> None:
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
 
-def _waiting_data(sock: socket.socket) -> bytes:
+def _waiting_data(sock: socket.socket) -> bytes | None:
+    """The data of one read: empty if the peer has finished sending, None if nothing has arrived yet."""
     try:
         return sock.recv(MOST_RECEIVED_BYTES)
     except BlockingIOError:
-        return b""
+        return None
 
 
 def _start_eagerly(coroutine: Coroutine[Any, None, object]) -> None:

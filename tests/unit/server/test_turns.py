@@ -51,6 +51,25 @@ async def test_a_new_connection_is_read_at_the_start_of_the_next_turn(port, faul
             assert await is_answered
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="relies on a close that arrives at once")
+@pytest.mark.both_loops
+@pytest.mark.parametrize("faults", ["no", "yes"])
+@pytest.mark.parametrize("is_frozen", [False, True])
+@pytest.mark.parametrize(("sent", "others"), [(b"", 0), (b"PING\r\n", 1)])
+async def test_a_client_that_left_before_it_was_accepted_is_gone_after_its_last_read(
+    sent, others, is_frozen, faults
+):
+    async with serving(enable_fault_command=faults) as server:
+        address = ("127.0.0.1", server.port)
+        if is_frozen:
+            server.freeze(10)
+        with socket.create_connection(address) as first, socket.create_connection(address) as second:
+            first.sendall(sent)
+            first.shutdown(socket.SHUT_WR)
+            second.sendall(b"CLIENT KILL TYPE normal\r\n")
+            assert await asyncio.to_thread(second.recv, 100) == b":%d\r\n" % others
+
+
 @pytest.mark.both_loops
 @pytest.mark.parametrize("faults", ["no", "yes"])
 async def test_a_client_that_has_finished_sending_gets_all_replies(faults):
